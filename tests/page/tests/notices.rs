@@ -1,7 +1,7 @@
-//! What the page says about the server's start.
+//! What the page says about the server's start, and about lines that were lost.
 
 use anyhow::{Result, ensure};
-use skald_page_tests::{Browser, Skald};
+use skald_page_tests::{Browser, Skald, client};
 use skald_testkit::cluster::workspace_root;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -39,5 +39,31 @@ async fn a_first_file_lokis_data_and_a_short_period_are_explained() -> Result<()
     browser.open(&server.url()).await?;
     browser.shows("h2", "Browse by label").await?;
     ensure!(browser.value("document.querySelectorAll('.finding').length").await? == 0, "the notice stays");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn warnings_of_queries_show_above_the_result() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let setting = format!("-storage_config.filesystem.directory={}", bucket.path().display());
+    let mut server = Skald::start(&["-auth.enabled=false", &setting]).await?;
+    server.push(&[("app", "a")], &[(0, "lost")]).await?;
+    client().post(format!("{}/flush/tenant", server.url())).send().await?.error_for_status()?;
+    server.kill().await?;
+    // The bucket is back at a state before the flush.
+    for prefix in ["log", "heads"] {
+        std::fs::remove_dir_all(bucket.path().join(prefix)).ok();
+    }
+    server.restart().await?;
+    server.push(&[("app", "a")], &[(0, "level=info kept")]).await?;
+
+    let browser = Browser::start(1280, 900).await?;
+    browser.open(&server.url()).await?;
+    browser.search(r#"{app="a"}"#).await?;
+    browser.shows("#lines", "kept").await?;
+    browser.shows("#query-warnings", "Warning: the result may lack lines before").await?;
+    browser.shows("#fields", "In the whole time range").await?;
+    browser.search(r#"{app="a"} | fields != "x""#).await?;
+    browser.shows("#query-warnings", "| fields").await?;
     Ok(())
 }

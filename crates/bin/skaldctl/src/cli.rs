@@ -23,8 +23,8 @@ pub(crate) use backup::{
     BackupCommand, BackupCreateArgs, BackupListArgs, BackupPruneArgs, BackupRestoreArgs, RepositoryArgs,
 };
 pub(crate) use bucket::{
-    BucketArgs, BucketCommand, CatalogCommand, CatalogInspectArgs, CompactArgs, InspectArgs, RepairArgs, RewriteArgs,
-    SegmentCommand, VerifyArgs,
+    BucketArgs, BucketCommand, CatalogCommand, CatalogInspectArgs, CompactArgs, DismissArgs, InspectArgs, RepairArgs,
+    RewriteArgs, SegmentCommand, VerifyArgs,
 };
 pub(crate) use compare::CompareArgs;
 pub(crate) use delete::{DeleteCommand, DeleteCreateArgs};
@@ -211,7 +211,7 @@ impl Cli {
                 self.command,
                 Command::Ready(_)
                     | Command::Rules(RulesCommand::Check(_) | RulesCommand::Test(_))
-                    | Command::Bucket(BucketCommand::Verify(_) | BucketCommand::Repair(_))
+                    | Command::Bucket(BucketCommand::Verify(_) | BucketCommand::Repair(_) | BucketCommand::Dismiss(_))
                     | Command::TryRules(_)
                     | Command::Example { .. }
                     | Command::Catalog(_)

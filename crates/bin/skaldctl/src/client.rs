@@ -1,6 +1,10 @@
 //! The HTTP client: addresses, headers and error responses. All requests go through this module.
 
-use std::{fmt, sync::Once, time::Duration};
+use std::{
+    fmt,
+    sync::{Mutex, Once},
+    time::Duration,
+};
 
 use anyhow::{Context, anyhow};
 use bytes::Bytes;
@@ -9,7 +13,7 @@ use reqwest::{
     header::{self, HeaderMap, HeaderName, HeaderValue},
 };
 use serde::de::DeserializeOwned;
-use skald_http_formats::NO_OPTIMIZATIONS;
+use skald_http_formats::{NO_OPTIMIZATIONS, WARNING};
 use skald_model::ErrorCode;
 use skald_tls::Refusal;
 use tokio_tungstenite::{
@@ -161,12 +165,21 @@ impl Client {
         self.query_result(response).await
     }
 
-    /// Like [`error_for_status`], and warns once if the server has ignored `--no-optimizations`.
+    /// Like [`error_for_status`], and warns once if the server has ignored `--no-optimizations`, or the result may lack
+    /// lines. `--quiet` suppresses neither.
     async fn query_result(&self, response: Response) -> anyhow::Result<Response> {
-        static WARNING: Once = Once::new();
+        static IGNORED: Once = Once::new();
+        static LAST_WARNING: Mutex<String> = Mutex::new(String::new());
         let response = error_for_status(response).await?;
         if self.no_optimizations && !response.headers().contains_key(NO_OPTIMIZATIONS) {
-            WARNING.call_once(|| notes::print(STILL_OPTIMIZED));
+            IGNORED.call_once(|| notes::print(STILL_OPTIMIZED));
+        }
+        if let Some(Ok(warning)) = response.headers().get(WARNING).map(HeaderValue::to_str)
+            && let Ok(mut last) = LAST_WARNING.lock()
+            && *last != warning
+        {
+            warning.clone_into(&mut last);
+            notes::print(&format!("warning: {warning}"));
         }
         Ok(response)
     }

@@ -74,6 +74,7 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         Command::Rules(command) => rules::run(&session, &command).await,
         Command::Bucket(BucketCommand::Verify(args)) => bucket::verify(&session, &args).await,
         Command::Bucket(BucketCommand::Repair(args)) => bucket::repair(&session, &args).await,
+        Command::Bucket(BucketCommand::Dismiss(args)) => bucket::dismiss(&session, &args).await,
         Command::Bucket(BucketCommand::Compact(args)) => bucket::compact(&session, &args).await,
         Command::Bucket(BucketCommand::Rewrite(args)) => bucket::rewrite(&session, &args).await,
         Command::Catalog(CatalogCommand::Inspect(args)) => catalog::inspect(&session, &args).await,

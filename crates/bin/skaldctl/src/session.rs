@@ -3,6 +3,7 @@
 use std::{env, io, io::IsTerminal};
 
 use anyhow::anyhow;
+use skald_http_formats::MAY_LACK_LINES;
 use skald_logql::Optimizations;
 
 use jiff::tz::TimeZone;
@@ -77,7 +78,8 @@ impl Session {
 
     /// Prints the warnings and statistics that came with a result.
     pub(crate) fn report(&self, warnings: &[String], stats: Option<&Stats>) {
-        for warning in warnings {
+        // The client has printed these from the header, which every kind of response has.
+        for warning in warnings.iter().filter(|warning| !warning.starts_with(MAY_LACK_LINES)) {
             self.notes.print(&format!("warning: {warning}"));
         }
         if let Some(Stats { summary, .. }) = stats.filter(|_| self.stats) {

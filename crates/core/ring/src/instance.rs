@@ -126,8 +126,8 @@ pub struct Instance {
     pub version: String,
     /// The internal protocol version it speaks, for rolling upgrades.
     pub protocol: u32,
-    /// True while it has no unflushed rows and takes none: during its first start, and after a stop that flushed all.
-    /// Versions up to 0.6 do not say.
+    /// True while it has no unflushed rows and takes none: during its first start, and from a stop that flushed all
+    /// until it is ACTIVE again.
     pub holds_nothing: bool,
 }
 

@@ -9,7 +9,7 @@
 //! - [`Health`]: members that cannot do their work, and who does it for them.
 //! - [`Floors`]: the roots that hide each tenant's deleted rows.
 //! - [`auto_forget`]: automatic removal of silent members.
-//! - [`LostLog`]: rows lost with a disk.
+//! - [`LostLog`]: rows lost with a disk. [`MissingLog`]: rows that forgotten members may have taken with them.
 //! - [`Callee`], [`Sender`], [`Rival`]: the detection of misdirected requests.
 //! - [`Rings::restore`], [`Rings::silence_ms`]: cold starts and isolation.
 //! - [`PROTOCOL`], [`Rings::check_protocols`], [`Rings::supports_archives`]: rolling upgrades.
@@ -28,6 +28,7 @@ mod identity;
 mod instance;
 mod item;
 mod lost_log;
+mod missing_logs;
 mod placement;
 mod protocol;
 mod quorum;
@@ -50,6 +51,7 @@ pub use health::{Health, HealthCheck};
 pub use identity::{ADDRESSED_PREFIX, CLUSTER_HEADER, Callee, ClusterTag, INCARNATION_HEADER, Incarnation, Sender};
 pub use instance::{Instance, InstanceError, LostLog, RECORD_BYTES_MAX, Rival, State, token_for};
 pub use item::Item;
+pub use missing_logs::MissingLog;
 pub use placement::tenant_key;
 pub use protocol::{OldMember, PROTOCOL};
 pub use quorum::{Progress, QuorumTracker, ReadTracker};

@@ -122,12 +122,22 @@ impl Rings {
     /// Marks another member's record as LEFT. Returns the delta to gossip, which is empty if the record is missing or
     /// already LEFT. A live owner returns with its next heartbeat.
     pub fn forget(&mut self, ring: &str, id: &str, now_ms: u64) -> Self {
+        self.write_tombstone(ring, id, false, now_ms)
+    }
+
+    /// Like [`Rings::forget`], for the former name of a volume. Its rows are not missing.
+    pub fn forget_former_name(&mut self, ring: &str, id: &str, now_ms: u64) -> Self {
+        self.write_tombstone(ring, id, true, now_ms)
+    }
+
+    fn write_tombstone(&mut self, ring: &str, id: &str, holds_nothing: bool, now_ms: u64) -> Self {
         let Some(record) = self.get(ring, id).filter(|r| r.instance.state != State::Left) else {
             return Self::new();
         };
         let mut instance = Instance::clone(&record.instance);
         instance.state = State::Left;
         instance.forgotten = true;
+        instance.holds_nothing |= holds_nothing;
         instance.stamp = self.next_stamp(ring, id, now_ms);
         let mut delta = Self::new();
         delta.put(ring, Record::new(Arc::new(instance), now_ms));

@@ -5,6 +5,7 @@ mod health;
 mod identity;
 mod lost_log;
 mod merging;
+mod missing_logs;
 mod placement;
 mod read_quorum;
 mod shards;

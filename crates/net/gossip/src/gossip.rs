@@ -110,6 +110,11 @@ impl Gossip {
         existed
     }
 
+    /// See [`Rings::forget_former_name`].
+    pub(crate) fn forget_former_name(&self, ring: &str, id: &str) {
+        self.shared.change(|state, now_ms| state.forget_former_name(ring, id, now_ms));
+    }
+
     /// Records that the log of a forgotten member was sealed in its absence; see [`Rings::mark_sealed`].
     pub fn mark_sealed(&self, ring: &str, id: &str, stamp: u64) {
         self.shared.change(|state, now_ms| state.mark_sealed(ring, id, stamp, now_ms));

@@ -69,7 +69,12 @@ impl Lifecycler {
         record.version.clone_from(&config.version);
         record.protocol = skald_ring::PROTOCOL;
         record.holds_nothing =
-            config.starts_empty && previous.is_none_or(|previous| previous.is_new() || previous.has_departed());
+            config.starts_empty && previous.is_none_or(|previous| previous.holds_nothing || previous.has_departed());
+        // The bucket may be down. An ingester that has taken writes is listed there until it has flushed all, or is forgotten.
+        let is_listed = match previous {
+            Some(previous) => previous.state != State::Left && previous.registered_ms != 0 && !previous.holds_nothing,
+            None => !config.starts_empty,
+        };
         if let Some(previous) = previous {
             record.writer.clone_from(&previous.writer);
             (record.last_seq, record.earlier) = (previous.last_seq, previous.earlier.clone());
@@ -81,6 +86,11 @@ impl Lifecycler {
                     queries need all of them");
                 if previous.is_restored() {
                     record.lose_rows(gossip.now_ms());
+                } else if let (Some(lost), Some(roster)) = (&mut record.lost, &config.roster)
+                    && !gossip.view(&config.ring, &roster.config).has_lost_rows(&config.id)
+                {
+                    // The others have made up for any earlier loss, so this one does not reach back to that.
+                    lost.flushed_ms = previous.flushed_ms;
                 }
             }
             record.token = previous.token;
@@ -104,7 +114,7 @@ impl Lifecycler {
         gossip.update(&config.ring, record.clone())?;
         let unregister = AtomicBool::new(config.unregister_on_shutdown);
         let roster = config.roster.clone();
-        let registration = Arc::new(Registration::new(gossip, config, record));
+        let registration = Arc::new(Registration::new(gossip, config, record, is_listed));
         let heartbeats = restarting("heartbeat", registration.clone(), |it| Box::pin(heartbeat_loop(it.clone())));
         let heartbeat_task = Mutex::new(Some(tokio::spawn(heartbeats)));
         let mut this = Self {
@@ -120,16 +130,24 @@ impl Lifecycler {
         Ok(this)
     }
 
-    /// Moves to JOINING, then ACTIVE. Call it once the instance serves requests.
+    /// Moves to JOINING, then ACTIVE. Call it once the instance serves requests. An ingester without a record in the
+    /// bucket stays PENDING until it has stored one.
     pub fn activate(&self) {
-        self.change(|record, _| record.state = State::Joining);
-        self.change(|record, now_ms| {
-            record.state = State::Active;
-            record.holds_nothing = false;
-            if record.registered_ms == 0 {
-                record.registered_ms = now_ms;
-            }
-        });
+        let needs_record = self.enrolment.lock().as_ref().is_some_and(Enrolment::needs_record);
+        let mut listing = self.registration.listing.lock();
+        listing.is_waiting = needs_record && !listing.is_listed;
+        if listing.is_waiting {
+            tracing::warn!("the ingester takes no writes until its ring record is in the bucket");
+            // Pushes would count it as a failed replica for as long as it has a place.
+            self.change(|record, _| record.registered_ms = 0);
+        } else {
+            self.registration.activate();
+        }
+    }
+
+    /// Whether [`Lifecycler::activate`] waits for the bucket.
+    pub fn waits_for_bucket(&self) -> bool {
+        self.registration.listing.lock().is_waiting
     }
 
     /// Disables or enables new writes. Reads are served either way.
@@ -171,6 +189,15 @@ impl Lifecycler {
         self.change(Instance::lose_rows);
     }
 
+    /// Like [`Lifecycler::report_lost_rows`], for an instance that has returned with another log. Its start has noted
+    /// the last flush of the old one, and no earlier rows are lost.
+    pub fn report_lost_log(&self) {
+        self.change(|record, now_ms| match &mut record.lost {
+            Some(lost) => lost.ended_ms = lost.ended_ms.max(now_ms),
+            None => record.lose_rows(now_ms),
+        });
+    }
+
     /// Replaces the published end of the instance's previous log.
     pub fn set_earlier(&self, earlier: Option<LogPosition>) {
         self.change(|record, _| record.earlier = earlier);
@@ -197,6 +224,7 @@ impl Lifecycler {
     /// others at once. Call it again after the last flush.
     pub fn leaving(&self, last_seq: u64) {
         let unregister = self.unregister.load(Relaxed);
+        self.registration.listing.lock().is_waiting = false;
         self.change(|record, now_ms| {
             record.state = State::Leaving;
             record.last_seq = record.last_seq.max(last_seq);
@@ -221,6 +249,10 @@ impl Lifecycler {
         let enrolment = self.enrolment.lock().take();
         if let Some(enrolment) = enrolment {
             enrolment.finish(self.holds_rows.load(Relaxed)).await;
+            // The bucket is down, and still has the record. The next start must not wait for the bucket then.
+            if self.registration.listing.lock().is_listed && !self.unregister.load(Relaxed) {
+                self.change(|record, _| record.holds_nothing = false);
+            }
         }
         if self.unregister.load(Relaxed) {
             self.change(|record, _| record.state = State::Left);

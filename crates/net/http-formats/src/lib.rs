@@ -21,3 +21,9 @@ pub mod logproto {
 
 /// With the value `true`, this request header runs a query without optimisations. The response repeats it.
 pub const NO_OPTIMIZATIONS: &str = "x-skald-no-optimizations";
+
+/// Response header with the warnings that a result may lack lines, for bodies that have no `warnings`, such as exports.
+pub const WARNING: &str = "x-skald-warning";
+
+/// The start of each such warning, by which clients tell it from others.
+pub const MAY_LACK_LINES: &str = "the result may lack lines";

@@ -1,10 +1,14 @@
 // Client for Skald's Loki-compatible query API, with one function per request and one error type.
 
+import { warn } from './frame.js';
 import { compare } from './now.js';
 import { settings } from './settings.js';
 
 /** Maximum length of a query string. Longer parameters are sent as a form, because some proxies reject long URLs. */
 const ADDRESS_MAX = 4000;
+
+/** The start of the warnings that a result is incomplete. The response also has them in a header. */
+const MAY_LACK_LINES = 'the result may lack lines';
 
 /** The codes that the page uses, each with the status and text by which it is recognised from Skald 1.1.0 or Loki. */
 const FALLBACK_CODES = Object.entries({
@@ -72,7 +76,10 @@ export function commonHeaders() {
 export async function ask(path, parameters, signal) {
   const answer = await send(path, parameters, signal);
   const text = await answer.text().catch((error) => unanswered(error, signal));
-  return text ? JSON.parse(text) : {};
+  const body = text ? JSON.parse(text) : {};
+  // Those are shown above every view. A view takes the remaining warnings to be about its own work, such as a sample.
+  if (body?.warnings) body.warnings = body.warnings.filter((/** @type {string} */ it) => !it.startsWith(MAY_LACK_LINES));
+  return body;
 }
 
 /** Like `ask`, but leaves the body unread. @param {string} path @param {Parameters} parameters @param {AbortSignal} [signal] */
@@ -114,6 +121,7 @@ async function request(address, options) {
     const message = isPage || !text.trim() ? `${answer.status} ${answer.statusText}` : text.trim();
     throw new ApiError(answer.status, message, answer.headers.get('x-skald-error-code'));
   }
+  if (!signal?.aborted) answer.headers.get('x-skald-warning')?.split('; ').forEach(warn);
   return answer;
 }
 

@@ -91,7 +91,8 @@ async function downloadAll(query, span, format, columns) {
   try {
     const answer = await send('loki/api/v1/export', { query, ...within(span), format, columns }, running.signal);
     save(await new Response(answer.body?.pipeThrough(counting)).blob(), span.to, format === 'raw' ? 'txt' : format);
-    notify(`Downloaded all lines, ${bytes(size)}.`);
+    const lines = answer.headers.has('x-skald-warning') ? 'the lines that are left' : 'all lines';
+    notify(`Downloaded ${lines}, ${bytes(size)}.`);
   } catch (error) {
     // A failed export ends with its cause, unless the browser has discarded that.
     const cause = /export failed: (.*?)("})?\s*$/.exec(new TextDecoder().decode(last))?.[1];

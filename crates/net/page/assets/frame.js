@@ -32,6 +32,7 @@ export const parts = {
   end: part('end'),
   notice: part('notice'),
   warning: part('warning'),
+  queryWarnings: part('query-warnings'),
   slices: part('slices'),
   progress: part('progress'),
 };
@@ -103,6 +104,19 @@ export function reveal(kind, hasChart = false) {
 export function notify(...message) {
   parts.notice.hidden = !message.some(Boolean);
   show(parts.notice, ...message);
+}
+
+/** Adds a warning of the server above the result, unless it is there already. @param {string} text */
+export function warn(text) {
+  const line = `Warning: ${text}.`;
+  parts.queryWarnings.hidden = false;
+  if ([...parts.queryWarnings.children].every((shown) => shown.textContent !== line))
+    parts.queryWarnings.append(el('div', null, line));
+}
+
+export function clearWarnings() {
+  parts.queryWarnings.hidden = true;
+  show(parts.queryWarnings);
 }
 
 /**

@@ -14,7 +14,7 @@ import { lineDownloads, metricDownloads } from './download.js';
 import { Editor } from './editor.js';
 import { asLabel, namesIn } from './fields.js';
 import { Filters } from './filters.js';
-import { buttons, notify, parts, refresh, reveal, toggleFields } from './frame.js';
+import { buttons, clearWarnings, notify, parts, refresh, reveal, toggleFields } from './frame.js';
 import { idOf } from './lines.js';
 import { List } from './list.js';
 import { Live } from './live.js';
@@ -181,6 +181,7 @@ async function run(isRefresh = false) {
   filters.draw();
   drawTools();
   notify();
+  clearWarnings();
   document.title = text ? `${text} · Skald` : 'Skald';
   // Keep the old result until the new one arrives, to avoid flicker.
   parts.progress.hidden = false;

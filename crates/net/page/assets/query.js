@@ -1,6 +1,7 @@
 // Sends a query: expands Grafana's time variables, measures the duration and maps error positions to the original text.
 
 import { ApiError, ask, hasCode } from './api.js';
+import { warn } from './frame.js';
 import { withVariables } from './logql.js';
 import { seconds } from './numbers.js';
 import { duration, stepFor } from './time.js';
@@ -37,6 +38,7 @@ export async function query(written, span, parameters, signal) {
   try {
     const path = parameters.time ? 'loki/api/v1/query' : 'loki/api/v1/query_range';
     const answer = await ask(path, { query: text, fields: 'all', ...parameters }, signal);
+    answer.warnings?.forEach(warn);
     const took = seconds((performance.now() - begun) / 1000);
     /** @type {import('./lines.js').Stream[]} */
     const result = answer.data.result;

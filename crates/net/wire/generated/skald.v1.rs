@@ -93,6 +93,65 @@ pub struct StreamRange {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Empty {}
+/// Times at which a result may lack acknowledged lines.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Omission {
+    #[prost(enumeration = "omission::Cause", tag = "1")]
+    pub cause: i32,
+    /// from_ns \<= t \< to_ns.
+    #[prost(sfixed64, tag = "2")]
+    pub from_ns: i64,
+    #[prost(sfixed64, tag = "3")]
+    pub to_ns: i64,
+    /// Whether the task has read any of these times.
+    #[prost(bool, tag = "4")]
+    pub is_read: bool,
+}
+/// Nested message and enum types in `Omission`.
+pub mod omission {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Cause {
+        /// Lines were lost, and have been given up.
+        GivenUp = 0,
+        /// Ingesters were forgotten before they had flushed.
+        Forgotten = 1,
+        /// The task has done without the ingesters. See ExecuteRequest.history_before_ns.
+        IngestersDown = 2,
+    }
+    impl Cause {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::GivenUp => "GIVEN_UP",
+                Self::Forgotten => "FORGOTTEN",
+                Self::IngestersDown => "INGESTERS_DOWN",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "GIVEN_UP" => Some(Self::GivenUp),
+                "FORGOTTEN" => Some(Self::Forgotten),
+                "INGESTERS_DOWN" => Some(Self::IngestersDown),
+                _ => None,
+            }
+        }
+    }
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MergePartRequest {
     /// The sections, as a page of the catalog.
@@ -2213,6 +2272,23 @@ pub struct ViewRequest {
     /// The tenant's floor, as far as the caller knows: the view's root must not be older than this generation.
     #[prost(uint64, tag = "60")]
     pub floor: u64,
+    /// The logs that the query does without, according to the caller's ring. The root may have no record of them yet.
+    #[prost(message, repeated, tag = "110")]
+    pub missing_logs: ::prost::alloc::vec::Vec<MissingLog>,
+    /// Whether the caller's ring shows more volumes that were lost at once than replication tolerates.
+    #[prost(bool, tag = "111")]
+    pub volumes_lost_at_once: bool,
+    /// The tenant's creation_grace_period: how far a line's timestamp can be ahead of its arrival.
+    #[prost(int64, tag = "112")]
+    pub creation_grace_ns: i64,
+}
+/// See skald_ring::MissingLog.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MissingLog {
+    #[prost(string, tag = "1")]
+    pub writer: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub until_ms: u64,
 }
 /// An object that is missing or damaged in the bucket.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2268,6 +2344,9 @@ pub struct ViewResponse {
     /// The floor that the view meets. It exceeds `generation` only if the bucket has no such root.
     #[prost(uint64, tag = "60")]
     pub floor: u64,
+    /// All omissions of the tenant, also outside the range.
+    #[prost(message, repeated, tag = "110")]
+    pub omissions: ::prost::alloc::vec::Vec<Omission>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LargeWindow {
@@ -3557,6 +3636,9 @@ pub struct ExecuteRequest {
     /// The querier takes no fast path: it reads all rows of the selected streams, and runs every stage on whole lines.
     #[prost(bool, tag = "90")]
     pub no_optimizations: bool,
+    /// If the task reads only earlier times and the ingesters miss their quorum, it reads only the bucket.
+    #[prost(sfixed64, optional, tag = "110")]
+    pub history_before_ns: ::core::option::Option<i64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct WorkerMessage {
@@ -3796,6 +3878,9 @@ pub struct TaskOutcome {
     /// As in the basis, which not every outcome has. It is 0 from the queriers and schedulers of 1.1.0.
     #[prost(uint32, tag = "103")]
     pub semantics_version: u32,
+    /// All omissions of the tenant, also at times that the task has not read. An export announces them with its first page.
+    #[prost(message, repeated, tag = "110")]
+    pub omissions: ::prost::alloc::vec::Vec<Omission>,
     #[prost(oneof = "task_outcome::Outcome", tags = "8, 2, 3, 4, 5, 7, 9")]
     pub outcome: ::core::option::Option<task_outcome::Outcome>,
 }

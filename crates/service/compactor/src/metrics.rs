@@ -134,7 +134,7 @@ impl CompactorMetrics {
     /// Sets the numbers of losses.
     pub(crate) fn losses(&self, losses: &[LossRecord]) {
         for state in LossState::ALL {
-            let count = losses.iter().filter(|loss| loss.state == state).count();
+            let count = losses.iter().filter(|loss| loss.state == state && !loss.is_dismissed).count();
             self.losses.get_or_create(&[("state", state.name())]).set(count as i64);
         }
     }

@@ -3,7 +3,9 @@
 use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use skald_model::{CommitVector, Timestamp, Writer};
-use skald_ring::{COMPACTOR_RING, INDEX_GATEWAY_RING, INGESTER_RING, Instance, RingConfig, RingView, Rings, State};
+use skald_ring::{
+    COMPACTOR_RING, INDEX_GATEWAY_RING, INGESTER_RING, Instance, MissingLog, RingConfig, RingView, Rings, State,
+};
 use tokio::sync::watch;
 
 use crate::division::Division;
@@ -118,6 +120,30 @@ impl Neighbours {
         ingesters
             .filter(|instance| instance.sealed || instance.lost.is_some_and(|lost| lost.ended_ms >= since_ms))
             .count()
+    }
+
+    /// Whether the ring shows at least `count` volumes that were lost since about `time`, one after the other, and no
+    /// ingester that has never returned.
+    pub(crate) fn were_lost_in_turn(&self, count: usize, time: Timestamp) -> bool {
+        let rings = self.rings.borrow();
+        let since_ms = millis(time.earlier_by(self.config.heartbeat_timeout));
+        let has_sealed = rings.records(INGESTER_RING).any(|record| record.instance.sealed);
+        !has_sealed && rings.volumes_lost_in_turn(since_ms, &self.config).is_some_and(|lost| lost >= count)
+    }
+
+    /// See [`Rings::missing_logs`]. Ingesters without a heartbeat count as silent.
+    pub(crate) fn missing_logs(&self, now: Timestamp) -> Vec<MissingLog> {
+        let rings = self.rings.borrow();
+        let ring = RingView::new(&rings, INGESTER_RING, millis(now), &self.config);
+        rings.missing_logs(millis(now), &self.config, |it| ring.unhealthy().any(|member| member.instance.id == it.id))
+    }
+
+    /// Whether a running ingester has replayed the log of `writer`.
+    pub(crate) fn is_running(&self, writer: &Writer, now: Timestamp) -> bool {
+        let ring = RingView::new(&self.rings.borrow(), INGESTER_RING, millis(now), &self.config);
+        let mut running =
+            ring.members().iter().filter(|member| member.healthy && member.instance.state == State::Active);
+        running.any(|member| member.instance.writer.as_ref() == Some(writer))
     }
 
     /// Forgotten ingesters whose logs count as open: id and writer, and the stamp of the ring record.

@@ -127,7 +127,7 @@ async fn ingesters_sealed_during_their_absence_are_marked_in_the_ring() {
     let cluster = Cluster::new();
     cluster.flush("gone", 1, &[("t", "x", 1, 1, "line".into())]).await;
     let (first, second) = (cluster.compactor(), cluster.compactor());
-    ["here", "gone", "idle"].into_iter().for_each(|id| cluster.join(id));
+    ["here", "gone", "idle"].into_iter().for_each(|id| cluster.join_with(id, id != "gone"));
     cluster.forget("gone");
     cluster.forget("idle");
     // The first compactor does not run again until near the end.

@@ -26,6 +26,7 @@ use crate::{
     config::GatewayConfig,
     fallback::{FallbackPlanner, Query},
     floors::FloorGuard,
+    losses::omissions,
     metrics::GatewayMetrics,
     reports::{self, REPORTS_WAITING_MAX},
     response::{build_response, covers},
@@ -188,6 +189,7 @@ impl IndexGateway {
             fallback.apply(&mut response, &request.unreadable);
             response.covers = Some(covers(&view, &need));
             response.floor = floor;
+            response.omissions = omissions(view.root(), &tenant, &request);
             response
         };
         if values <= INLINE_VALUES_MAX && is_short {

@@ -93,12 +93,20 @@ impl Integrity {
             (false, false) => LossState::Open,
         };
         self.metrics.corruptions.inc();
+        if !extents.is_empty() {
+            self.lifecycler.report_lost_rows();
+        }
         self.add(LossSubject::Wal { writer, part: format!("file {}", damage.file) }, damage.cause, state, extents);
     }
 
     /// Notes that the WAL went on after the commit `last`, on a volume that is gone. Nothing says whether that held rows
     /// or whose, so the record fails no queries. A compactor finds out whether replicas had them.
     pub(crate) fn replaced(&self, last: LogPosition) {
+        if self.lifecycler.record().writer.as_ref() == Some(&last.writer) {
+            self.lifecycler.report_lost_rows();
+        } else {
+            self.lifecycler.report_lost_log();
+        }
         let subject = LossSubject::Wal { writer: last.writer, part: format!("after object {}", last.seq) };
         let cause = "the volume was rolled back, copied or replaced: lines that it had not flushed remain only on other replicas";
         let state = if self.has_replicas { LossState::Suspected } else { LossState::GivenUp };
@@ -107,9 +115,6 @@ impl Integrity {
 
     fn add(&self, subject: LossSubject, cause: &str, state: LossState, extents: Vec<Extent>) {
         tracing::error!(%subject, state = state.name(), "{cause}");
-        if !extents.is_empty() {
-            self.lifecycler.report_lost_rows();
-        }
         let record = LossRecord::new(subject, cause, state, extents, Timestamp(self.clock.now_ns()));
         self.state.send_modify(|state| {
             if state.unreported.iter().all(|known| known.subject != record.subject) {

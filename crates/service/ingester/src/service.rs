@@ -63,6 +63,11 @@ impl Ingester {
     /// The reason why not, for `/ready`.
     pub fn readiness(&self) -> Result<(), String> {
         let record = self.lifecycler.record();
+        if self.lifecycler.waits_for_bucket() {
+            return Err(
+                "Ingester not ready: it takes no writes until it has stored its ring record in the bucket".to_owned()
+            );
+        }
         if record.state == State::Pending {
             return Err("Ingester not ready: it has not joined the ring yet".to_owned());
         }

@@ -10,7 +10,10 @@ use skald_ring::{
     Health, INDEX_GATEWAY_RING, INGESTER_RING, Instance, Member, ReadSet, RingConfig, RingView, Rings, tenant_key,
 };
 use skald_runtime::Clock;
-use skald_wire::api::{ClientFactory, GatewayApi, IngesterApi};
+use skald_wire::{
+    api::{ClientFactory, GatewayApi, IngesterApi},
+    pb,
+};
 use tokio::sync::watch;
 
 use crate::{
@@ -104,6 +107,17 @@ impl Cluster {
             }
         }
         Targets { set, bystanders, need }
+    }
+
+    /// Returns [`Rings::missing_logs`] of a read that the `silent` ingesters have not answered.
+    pub(crate) fn missing_logs(&self, silent: &[String]) -> Vec<pb::MissingLog> {
+        let logs = self.rings.borrow().missing_logs(self.now_ms(), &self.ring, |it| silent.contains(&it.id));
+        logs.iter().map(|log| pb::MissingLog { writer: log.writer.to_string(), until_ms: log.until_ms }).collect()
+    }
+
+    /// Returns whether the ring shows more volumes that were lost at once than replication tolerates.
+    pub(crate) fn were_volumes_lost_at_once(&self) -> bool {
+        self.rings.borrow().volumes_lost_in_turn(0, &self.ring).is_none()
     }
 
     /// Returns the oldest root generation that hides all deleted rows of `tenant`, according to gossip.

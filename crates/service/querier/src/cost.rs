@@ -28,6 +28,8 @@ pub(crate) struct TaskCost {
     pub(crate) memory_max: u64,
     /// See [`pb::ExecuteRequest::no_optimizations`].
     pub(crate) optimizations: Optimizations,
+    /// See [`pb::ExecuteRequest::history_before_ns`].
+    pub(crate) history_before_ns: Option<i64>,
     pub(crate) rows: AtomicU64,
     pub(crate) bytes: AtomicU64,
     pub(crate) rows_after_filter: AtomicU64,
@@ -190,6 +192,7 @@ impl TaskCost {
             without_read_limit: request.without_read_limit,
             query_ns: request.query_ns,
             memory_max: request.memory_max,
+            history_before_ns: request.history_before_ns,
             optimizations: Optimizations::off_if(request.no_optimizations),
             ..Self::default()
         }

@@ -78,18 +78,18 @@ impl Executor {
             Ok((tenant, task)) => self.run_with_cost(&tenant, cost, |attempt| run_once(attempt, &task)).await,
             Err(error) => (Err(error.into()), cost.to_stats()),
         };
-        let (outcome, basis) = match result {
-            Ok(done) => done,
-            Err(Failure::TooLarge(size)) => (Outcome::Shards(size.into()), None),
-            Err(failure) => (Outcome::Error(failure.into_task_error()), None),
-        };
+        let done = result.unwrap_or_else(|failure| {
+            let outcome = match failure {
+                Failure::TooLarge(size) => Outcome::Shards(size.into()),
+                failure => Outcome::Error(failure.into_task_error()),
+            };
+            pb::TaskOutcome { outcome: Some(outcome), ..pb::TaskOutcome::default() }
+        });
         pb::TaskOutcome {
-            outcome: Some(outcome),
             stats: Some(stats),
-            basis,
             no_optimizations,
             semantics_version: skald_logql::SEMANTICS_VERSION,
-            ..pb::TaskOutcome::default()
+            ..done
         }
     }
 
@@ -235,7 +235,7 @@ fn can_avoid(found: &pb::UnreadableObject, known: &[pb::UnreadableObject]) -> bo
     known.len() < UNREADABLE_MAX && known.iter().all(|known| known.object != found.object)
 }
 
-async fn run_once(attempt: Arc<Attempt>, task: &Task) -> Result<(Outcome, Option<pb::Basis>), Failure> {
+async fn run_once(attempt: Arc<Attempt>, task: &Task) -> Result<pb::TaskOutcome, Failure> {
     let outcome = match task {
         Task::Log(task) => exec::log(&attempt, task).await.map(Outcome::Log),
         Task::Pick(task) => exec::pick(&attempt, task).await.map(Outcome::Log),
@@ -245,7 +245,8 @@ async fn run_once(attempt: Arc<Attempt>, task: &Task) -> Result<(Outcome, Option
         Task::Streams(task) => exec::streams(&attempt, task).await.map(Outcome::Streams),
         Task::Freshness(task) => snapshot::cache_validators(&attempt, task).await.map(Outcome::Freshness),
     }?;
-    Ok((outcome, attempt.basis()))
+    let (basis, omissions) = (attempt.basis(), attempt.omissions());
+    Ok(pb::TaskOutcome { outcome: Some(outcome), basis, omissions, ..pb::TaskOutcome::default() })
 }
 
 struct Inflight<'a>(&'a PrometheusMetrics);

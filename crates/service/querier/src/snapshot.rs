@@ -77,8 +77,6 @@ pub(crate) struct Snapshot<Q: IngesterQuery> {
     unread: TimeSet,
     /// The tenant's pending delete requests, and the finished ones that concern the range.
     deletes: Vec<pb::Deletion>,
-    /// Whether a replica of some rows is lost, and the others are trusted to have them.
-    lacks_replica: bool,
 }
 
 impl<Q: IngesterQuery> Snapshot<Q> {
@@ -100,10 +98,10 @@ impl<Q: IngesterQuery> Snapshot<Q> {
             // 1. The ingesters. Each reports its rows and the flushed position of its log in one message.
             let requested = attempt.lost_writers();
             let mut responses = query.send(attempt, &scope).await?;
-            attempt.views.lock().lacks_ingester |= responses.by_ingester.len() < responses.asked;
+            attempt.views.lock().lacks_ingester |= !responses.silent.is_empty();
 
             // 2. A view that covers those positions. A row flushed meanwhile is in both, never in neither.
-            let view = view::fetch(attempt, &scope, &responses.need).await?;
+            let view = view::fetch(attempt, &scope, &responses.need, &responses.silent).await?;
             // The other replicas of a lost object's rows may be in the memory of an ingester that was not waited for.
             // Standbys keep theirs on disk, and return them only on request.
             let lost: Vec<Writer> = view.lost_replicas.iter().filter_map(|id| Writer::new(id)).collect();
@@ -163,7 +161,6 @@ impl<Q: IngesterQuery> Snapshot<Q> {
                 windows,
                 unread,
                 deletes: [view.deletions, view.finished].concat(),
-                lacks_replica: !lost.is_empty(),
             });
         }
     }

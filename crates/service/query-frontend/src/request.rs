@@ -1,18 +1,20 @@
 //! One request: its [`params`], its [`caller`], and the tenants and streams of its [`scope`].
 //!
 //! [`check`] applies the limits before the query runs, and [`inspect`] finds the streams and times that it reads. The
-//! [`context`] then goes with every task.
+//! [`context`] then goes with every task, and collects the [`omissions`].
 
 mod caller;
 pub(crate) mod check;
 mod context;
 pub(crate) mod inspect;
+mod omissions;
 mod params;
 mod scope;
 mod tenant_label;
 
 pub(crate) use caller::Caller;
 pub(crate) use context::{Purpose, ReadStateSink, RequestContext};
+pub(crate) use omissions::Omissions;
 pub(crate) use params::{
     FieldsRequest, InstantRequest, RangeRequest, StreamsRequest, bad_parameter, positive, step, takes_all_fields,
     time_range,

@@ -39,6 +39,8 @@ pub struct QueryFrontendParts<'a> {
     pub workers: Workers,
     /// Maximum number of retries of a task after a server error.
     pub max_retries: u32,
+    /// The age from which a time range may be answered without the ingesters, if any may.
+    pub history_age: Option<Duration>,
     /// `query_range.align_queries_with_step`.
     pub align_queries_with_step: bool,
     /// `frontend.log_queries_longer_than`; zero: never.
@@ -91,6 +93,7 @@ impl QueryFrontend {
             memory: parts.memory,
             clock: parts.clock,
             log_queries_longer_than: parts.log_queries_longer_than,
+            history_age: parts.history_age,
             running: Arc::default(),
         };
         Arc::new(Self { shared: Arc::new(shared), tails: Arc::new(tails) })

@@ -264,7 +264,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Queries are answered without lines that were lost'
-          description: 'skaldctl bucket verify names their tenants and times.'
+          description: 'skaldctl bucket dismiss lists their tenants and times, and ends this alert with --apply.'
           runbook: docs/runbooks.md#skaldlinesgivenup
       - alert: SkaldIndexGatewayFails
         expr: |

@@ -40,7 +40,7 @@ pub(crate) struct Query {
     question: Question,
     asked_at: i64,
     may_fail: bool,
-    response: JoinHandle<Result<Tally>>,
+    response: JoinHandle<Result<(Tally, Option<String>)>>,
 }
 
 impl Query {
@@ -56,7 +56,19 @@ enum Change {
     Delete(usize),
 }
 
+/// The meaning of a warning that an answer may lack lines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Warnings {
+    /// No line can be missing, so a warning is wrong.
+    Wrong,
+    /// The cluster cannot know which lines are lost, but the reference does.
+    Needless,
+    /// An answer with a warning may lack any line. All others must be complete.
+    Excusing,
+}
+
 pub(crate) struct Client {
+    pub(crate) warnings: Warnings,
     pub(crate) tenants: Vec<&'static str>,
     pub(crate) reference: Reference,
     environment: Environment,
@@ -73,6 +85,7 @@ pub(crate) struct Client {
 impl Client {
     pub(crate) fn new(environment: Environment) -> Self {
         Self {
+            warnings: Warnings::Wrong,
             tenants: TENANTS.to_vec(),
             reference: Reference::new(environment.scenario),
             environment,
@@ -223,12 +236,17 @@ impl Client {
 
     /// Fails unless a finished query has the answer of the reference, or has failed with a reason.
     pub(crate) fn check(&self, query: Query) -> Result<Answer> {
+        Ok(self.check_with_warning(query)?.map(|(keys, _)| keys))
+    }
+
+    /// Like [`Client::check`], and returns the answer's warning of missing lines too.
+    pub(crate) fn check_with_warning(&self, query: Query) -> Result<Result<(usize, Option<String>), String>> {
         let Query { question, asked_at, may_fail, response } = query;
         let answer = match response.now_or_never().context("a finished query")? {
             Err(error) if error.is_cancelled() => return Ok(Err("the server was killed".to_owned())),
             response => response?,
         };
-        let answer = match answer {
+        let (answer, warning) = match answer {
             Ok(answer) => answer,
             Err(error) => {
                 let Refusal { status, text } = error.downcast().with_context(|| format!("{question:?}"))?;
@@ -238,12 +256,17 @@ impl Client {
                 return Ok(Err(text));
             }
         };
-        let bounds = self.reference.bounds(question.tenant, &(asked_at..self.now()));
+        let mut bounds = self.reference.bounds(question.tenant, &(asked_at..self.now()));
+        ensure!(warning.is_none() || self.warnings != Warnings::Wrong, "{question:?} warns that {warning:?}");
+        // A tail has no warnings.
+        if self.warnings == Warnings::Excusing && (warning.is_some() || question.kind == Kind::Tail) {
+            bounds.must.clear();
+        }
         question.check(&answer, &bounds).with_context(|| format!("the answer to {question:?} is wrong"))?;
         if !answer.is_empty() {
             self.environment.coverage.note(&question.kind.name());
         }
-        Ok(Ok(answer.len()))
+        Ok(Ok((answer.len(), warning)))
     }
 
     fn now(&self) -> i64 {

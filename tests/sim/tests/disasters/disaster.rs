@@ -6,6 +6,7 @@ use anyhow::{Context, Result};
 use skald_catalog::{SHARD_ZERO, keys};
 
 use crate::{
+    client::Warnings,
     cluster::Cluster,
     environment::{COLLECTED_AFTER, FLUSHED_AFTER, INGESTERS, Role},
     storage::{Damage, Volume},
@@ -87,6 +88,10 @@ impl Disaster {
     /// Lets the disaster happen. All processes run again afterwards.
     pub(crate) fn strike(self, cluster: &mut Cluster) -> Result<Outlook> {
         tracing::info!(disaster = ?self);
+        let replaces_only_copy = matches!(self, Self::VolumeRolledBack | Self::VolumeCopied) && !cluster.has_replicas();
+        if replaces_only_copy || matches!(self, Self::AllVolumesRolledBack | Self::BucketRolledBack) {
+            cluster.client.warnings = Warnings::Needless;
+        }
         match self {
             Self::VolumeRolledBack => roll_back_volume(cluster)?,
             Self::AllVolumesRolledBack => roll_back_all_volumes(cluster)?,

@@ -12,7 +12,7 @@ use std::{
 
 use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
-use skald_blob::{BlobError, FaultStore, MemoryStore};
+use skald_blob::{BlobError, FaultPlan, FaultStore, MemoryStore};
 use skald_cache::{MemoryCache, MemoryConfig};
 use skald_gossip::Gossip;
 use skald_ring::RingConfig;
@@ -238,7 +238,8 @@ impl Environment {
     }
 
     fn connect(&self, role: Role) -> Arc<FaultStore> {
-        let store = FaultStore::new(self.bucket.0.clone(), 0);
+        let seed = self.random();
+        let (store, rng) = (FaultStore::new(self.bucket.0.clone(), seed), Mutex::new(SmallRng::seed_from_u64(seed)));
         let (faults, coverage) = (Arc::clone(&self.faults), self.coverage.clone());
         // It must read the clock of the process that uses it.
         let rate_limit = LazyLock::new(RateLimit::default);
@@ -256,14 +257,25 @@ impl Environment {
                 // No latency: the clock stands still while a worker waits for a page.
                 return Box::pin(async {});
             }
-            let is_slow = faults.lock().contains_key(&Fault::SlowBucket(role));
-            Box::pin(tokio::time::sleep(if is_slow { SLOW_LATENCY } else { BUCKET_LATENCY }))
+            let delay = faults.lock().keys().find_map(|fault| match fault {
+                Fault::SlowBucket(victim) if *victim == role => Some(SLOW_LATENCY),
+                Fault::RandomDelays(seconds) => {
+                    Some(Duration::from_secs(seconds[rng.lock().random_range(0..seconds.len())]))
+                }
+                _ => None,
+            });
+            Box::pin(tokio::time::sleep(delay.unwrap_or(BUCKET_LATENCY)))
         });
         Arc::new(store)
     }
 
     fn apply_to_stores(&self) {
+        let rejected = self.faults.lock().keys().find_map(|fault| match fault {
+            Fault::RandomFailures(thousandths) => Some((*thousandths).into()),
+            _ => None,
+        });
         for (role, store) in &*self.stores.lock() {
+            store.set_plan(FaultPlan { rejected: rejected.unwrap_or(0), ..FaultPlan::default() });
             let is_cut_off = self.has(Fault::Outage) || self.has(Fault::CutOff(*role));
             store.reject_next(if is_cut_off { u64::MAX } else { 0 });
             store.set_full(self.has(Fault::FullBucket));

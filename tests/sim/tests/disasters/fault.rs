@@ -33,6 +33,10 @@ pub(crate) enum Fault {
     Throttling,
     FullBucket,
     Outage,
+    /// Each request of each process waits for one of these numbers of seconds, at random.
+    RandomDelays(&'static [u64]),
+    /// The bucket fails this many thousandths of each process's requests, at random.
+    RandomFailures(u16),
     /// A firewall drops the connections that the first process opens to the second.
     NoCalls(Role, Role),
     /// Gossip does not get from the first zone to the second.
@@ -134,6 +138,7 @@ impl Fault {
             | Self::NoAlertmanager(role)
             | Self::FullDisk(role) => Some(role),
             Self::ClockAhead | Self::Throttling | Self::FullBucket | Self::Outage | Self::NoGossip(..) => None,
+            Self::RandomDelays(_) | Self::RandomFailures(_) => None,
         }
     }
 }

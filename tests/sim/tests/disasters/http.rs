@@ -2,7 +2,10 @@
 
 use std::{
     fmt,
-    sync::atomic::{AtomicU64, Ordering::Relaxed},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
 };
 
 use axum::{
@@ -48,6 +51,8 @@ pub(crate) struct Server {
     pub(crate) routes: Router,
     /// A further header for each request.
     pub(crate) header: Option<Header>,
+    /// The first warning of a response that it may lack lines.
+    pub(crate) warning: Arc<OnceLock<String>>,
 }
 
 impl Server {
@@ -87,6 +92,8 @@ impl Server {
         let response = skald_server::with_request(id.into(), "", self.routes.clone().oneshot(request));
         let response = response.await.expect("routes do not fail");
         let mut status = response.status();
+        let warning = response.headers().get("x-skald-warning").map(|text| text.to_str().expect("ASCII").to_owned());
+        let is_export = response.headers().contains_key("content-disposition");
         let mut body = Vec::new();
         let mut chunks = response.into_body().into_data_stream();
         while let Some(chunk) = chunks.next().await {
@@ -97,6 +104,11 @@ impl Server {
             };
             body.extend_from_slice(&chunk);
         }
-        (status, String::from_utf8_lossy(&body).into_owned())
+        let body = String::from_utf8_lossy(&body).into_owned();
+        if let Some(warning) = warning {
+            assert!(is_export || warning.split("; ").all(|text| body.contains(text)), "no {warning} in {body}");
+            self.warning.get_or_init(|| warning);
+        }
+        (status, body)
     }
 }

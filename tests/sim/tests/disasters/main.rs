@@ -11,7 +11,8 @@
 //! - `fault`: sick processes, wrong clocks and full disks. `history`: the steps around either. `seeded`: the tests.
 //! - `partition`: three zones whose links fail. `progress`: what must still succeed, and how soon.
 //!   `alerting`: the rulers' connections, and their Alertmanager.
-//! - `throttling`: a bucket with a rate limit, and a greedy tenant.
+//! - `throttling`: a bucket with a rate limit, and a greedy tenant. `brownout`: one that is slow or fails at random.
+//! - `omissions`: the situations in which an answer may lack lines, and must warn.
 //! - `refreshes`: pushes, flushes and removals during the lookups of the results cache.
 //! - `client`: pushes, deletes and queries. `question` checks each answer against the `reference`, a list of `line`s.
 //! - `cluster`: starts, kills and runs the processes. `roles` assembles their services from an `environment`.
@@ -20,6 +21,7 @@
 //! A failure prints its seed, and `SKALD_SIM_SEED=<seed>` reruns that history alone with the services' logs.
 
 mod alerting;
+mod brownout;
 mod client;
 mod cluster;
 mod coverage;
@@ -30,6 +32,7 @@ mod history;
 mod http;
 mod line;
 mod network;
+mod omissions;
 mod partition;
 mod process;
 mod progress;

@@ -172,6 +172,15 @@ impl Question {
         Self { times: all.times.end - range..all.times.end, ..all }
     }
 
+    /// The same question about an earlier range, which ends `age` ago.
+    pub(crate) fn ending_ago(self, age: i64) -> Self {
+        Self { times: self.times.start - age..self.times.end - age, ..self }
+    }
+
+    pub(crate) fn with_header(self, header: Header) -> Self {
+        Self { header: Some(header), ..self }
+    }
+
     pub(crate) fn uncached(self) -> Self {
         Self { header: Some(NO_CACHE), ..self }
     }

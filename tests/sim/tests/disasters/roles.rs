@@ -56,7 +56,8 @@ pub(crate) struct Started {
 
 impl Started {
     fn serving(routes: Router) -> Self {
-        Self { server: Server { process: Handle::current(), routes, header: None }, ingester: None, monitor: None }
+        let server = Server { process: Handle::current(), routes, header: None, warning: Arc::default() };
+        Self { server, ingester: None, monitor: None }
     }
 
     pub(crate) fn is_ready(&self) -> bool {
@@ -132,11 +133,12 @@ impl Start {
         let entropy = environment.clone();
         let (faults, full_disk) = (environment.clone(), Fault::FullDisk(self.role));
         let mut registry = Registry::default();
+        let (monitor, store) = self.probed_store(Work::Flushes, Dependency::BucketWrites).await?;
         let parts = IngesterParts {
             settings,
             disk: Arc::new(disk),
             flush_disk: Arc::new(RealDisk),
-            store: self.store(),
+            store,
             limits: self.limits.clone(),
             memory: Memory::unlimited(),
             gossip: environment.gossip.clone(),
@@ -155,13 +157,14 @@ impl Start {
         let ingester = Ingester::start(parts).await?;
         keep(folder);
         environment.network.ingesters.listen(self.role, self.incarnation, ingester.clone());
-        Ok(Started { ingester: Some(Arc::clone(&ingester)), ..Started::serving(ingester.router()) })
+        Ok(Started { monitor, ingester: Some(Arc::clone(&ingester)), ..Started::serving(ingester.router()) })
     }
 
     pub(crate) async fn index_gateway(self) -> Result<Started> {
+        let (monitor, store) = self.probed_store(Work::Views, Dependency::BucketReads).await?;
         let parts = GatewayParts {
             config: GatewayConfig { root_probe: GRACE / 4, log_probe: GRACE, grace: GRACE, ..GatewayConfig::default() },
-            store: self.store(),
+            store,
             clock: self.environment.monotonic(),
             rings: self.environment.gossip.subscribe(),
             shutdown: CancellationToken::new(),
@@ -169,8 +172,9 @@ impl Start {
         let gateway = IndexGateway::start(parts, &mut Registry::default());
         gateway.opened().await;
         self.environment.network.gateways.listen(self.role, self.incarnation, gateway);
-        self.join(INDEX_GATEWAY_RING).await?;
-        Ok(Started::serving(Router::new()))
+        let health = monitor.as_ref().map_or_else(|| self.health(), |monitor| monitor.health(Work::Views));
+        self.join_as(LifecyclerConfig { health, ..self.member(INDEX_GATEWAY_RING) }).await?;
+        Ok(Started { monitor, ..Started::serving(Router::new()) })
     }
 
     pub(crate) async fn compactor(self) -> Result<Started> {
@@ -284,6 +288,7 @@ impl Start {
             cache: environment.scenario.caches_results.then_some(results),
             workers: Workers::new(WORKERS),
             max_retries: RETRIES_MAX,
+            history_age: environment.scenario.history_age,
             align_queries_with_step: false,
             log_queries_longer_than: Duration::ZERO,
             tail_proxy_url: String::new(),

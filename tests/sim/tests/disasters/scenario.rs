@@ -58,7 +58,7 @@ pub(crate) struct Scenario {
     /// With more than one, each has a process of every role, and all run the health model.
     pub(crate) zones: usize,
     /// How many of [`RULES`] apply.
-    rules: usize,
+    pub(crate) rules: usize,
     /// Whether [`MISTAKEN_RULE`] applies to the processes that start.
     pub(crate) has_mistaken_rule: bool,
     pub(crate) has_size_limit: bool,
@@ -69,9 +69,11 @@ pub(crate) struct Scenario {
     /// Whether some pushes are large enough for memory sections.
     pub(crate) has_bursts: bool,
     /// Whether merges wait, so that windows get enough sections for summaries.
-    has_many_sections: bool,
+    pub(crate) has_many_sections: bool,
     pub(crate) caches_results: bool,
-    splits_queries: bool,
+    pub(crate) splits_queries: bool,
+    /// The age from which a range may be answered without the ingesters.
+    pub(crate) history_age: Option<Duration>,
     pub(crate) formats: Formats,
     pub(crate) thresholds: FetchThresholds,
 }
@@ -118,6 +120,7 @@ impl Scenario {
             peers: 2,
             zones: 1,
             has_mistaken_rule: false,
+            history_age: None,
             rules: rng.random_range(0..=RULES.len()),
             has_size_limit: rng.random_ratio(1, 5),
             has_deletes: rng.random_ratio(2, 3),

@@ -36,6 +36,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             cache,
             workers: workers.clone(),
             max_retries: RETRIES_MAX,
+            history_age: config.querier.history_age(),
             align_queries_with_step: config.query_range.align_queries_with_step,
             log_queries_longer_than: config.frontend.log_queries_longer_than.0,
             tail_proxy_url: config.frontend.tail_proxy_url.clone(),

@@ -39,6 +39,9 @@ pub(crate) enum BucketCommand {
     Verify(VerifyArgs),
     /// Show the plan for repairing what `verify` finds, and carry it out with --apply; safe while servers run
     Repair(RepairArgs),
+    /// List the losses that were given up. With --apply, end their alert, and the warnings of queries that may lack their
+    /// lines; safe while servers run
+    Dismiss(DismissArgs),
     /// Make a compactor (--addr) compact now: fold the flushed objects, and merge the results
     Compact(CompactArgs),
     /// Make a compactor (--addr) rewrite older days in its configured segment format; can be stopped and resumed. Exits
@@ -62,6 +65,15 @@ pub(crate) struct RepairArgs {
     pub(crate) apply: bool,
     #[command(flatten)]
     pub(crate) check: VerifyArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct DismissArgs {
+    /// Dismiss the listed losses. Queries then omit their lines without a warning
+    #[arg(long)]
+    pub(crate) apply: bool,
+    #[command(flatten)]
+    pub(crate) bucket: BucketArgs,
 }
 
 #[derive(Debug, Args)]

@@ -1,6 +1,7 @@
 //! `bucket`: verification, repair, compaction and rewriting of a bucket.
 
 mod compact;
+mod dismiss;
 mod examine;
 mod repair;
 mod rewrite;
@@ -9,6 +10,7 @@ mod verify;
 mod window_filters;
 
 pub(crate) use compact::compact;
+pub(crate) use dismiss::dismiss;
 pub(crate) use repair::repair;
 pub(crate) use rewrite::rewrite;
 pub(crate) use verify::verify;

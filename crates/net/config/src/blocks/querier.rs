@@ -1,6 +1,9 @@
 //! `querier`: query execution.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
+use skald_limits::Period;
 
 /// Query execution.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -12,10 +15,29 @@ pub struct QuerierConfig {
     /// Default `false`. If true, a query may name several tenants, as in `X-Scope-OrgID: a|b`. Its streams then get the
     /// label `__tenant_id__`. This setting is read by query frontends.
     pub multi_tenant_queries_enabled: bool,
+    /// Default `false`. If true, a query of history does not fail when too many ingesters are down. It is answered from the
+    /// bucket, with a warning that it may lack lines. Rules and exports still fail. This setting is read by query frontends.
+    pub history_without_ingesters: bool,
+    /// Default `3h`. With `history_without_ingesters`, a query counts as history if its range ends at least this long ago.
+    /// With `0s`, no query does. Unlike in Loki, every query still asks the ingesters.
+    pub query_ingesters_within: Period,
+}
+
+impl QuerierConfig {
+    /// The age from which a time range may be answered without the ingesters, if any may.
+    pub fn history_age(&self) -> Option<Duration> {
+        let Period(age) = self.query_ingesters_within;
+        (self.history_without_ingesters && !age.is_zero()).then_some(age)
+    }
 }
 
 impl Default for QuerierConfig {
     fn default() -> Self {
-        Self { max_concurrent: 4, multi_tenant_queries_enabled: false }
+        Self {
+            max_concurrent: 4,
+            multi_tenant_queries_enabled: false,
+            history_without_ingesters: false,
+            query_ingesters_within: Period(Duration::from_secs(3 * 3600)),
+        }
     }
 }

@@ -1,4 +1,6 @@
 //! Keeps an ingester's record in the [`Roster`] while it may hold unflushed rows, and removes outdated records.
+//!
+//! After a cold start, reads know a missing ingester only by that record. So an ingester takes no writes without one.
 
 use super::registration::Registration;
 use crate::{Roster, roster::Entry};
@@ -12,34 +14,43 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-/// Time that a start or a stop waits for the bucket. An ingester must also work while the bucket is down.
+/// Time that a start or a stop waits for the bucket. An ingester that has a record also works while the bucket is down.
 const BUCKET_WAIT: Duration = Duration::from_secs(5);
 
 /// Heartbeat timeouts after which an unchanged record is checked, in case it was deleted.
 const CHECK_AFTER_TIMEOUTS: u32 = 10;
 
 /// The running task.
-pub(super) struct Enrolment(JoinHandle<Keeper>);
+pub(super) struct Enrolment {
+    task: JoinHandle<Keeper>,
+    keeper: Keeper,
+}
 
 impl Enrolment {
     /// Stores the record, and keeps it current until the registration stops.
     pub(super) async fn start(registration: Arc<Registration>, roster: Roster) -> Self {
         let bucket_answers = !registration.gossip.snapshot().awaits_restore();
         let (stored, first_write) = oneshot::channel();
-        let state = (Keeper { registration, roster }, Some(stored));
+        let keeper = Keeper { registration, roster };
+        let state = (keeper.clone(), Some(stored));
         let task =
             tokio::spawn(restarting("ring record", state, |(keeper, stored)| Box::pin(keeper.clone().run(stored))));
         if bucket_answers {
             // The task reports a failure, and keeps trying.
             let _ = timeout(BUCKET_WAIT, first_write).await;
         }
-        Self(task)
+        Self { task, keeper }
+    }
+
+    /// Whether the ingester would need a record in order to take writes.
+    pub(super) fn needs_record(&self) -> bool {
+        self.keeper.wanted().is_some()
     }
 
     /// Makes the last change, after the registration has stopped. The record stays only if the ingester `holds_rows`.
     pub(super) async fn finish(mut self, holds_rows: bool) {
         let last_change = async {
-            let keeper = (&mut self.0).await.ok()?;
+            let keeper = (&mut self.task).await.ok()?;
             // The WAL ends here, so a cold start can tell any earlier snapshot of it.
             let wal_position = keeper.registration.record.lock().wal_position;
             let last = keeper.wanted().filter(|_| holds_rows).map(|record| Instance { wal_position, ..record });
@@ -53,7 +64,7 @@ impl Enrolment {
 
 impl Drop for Enrolment {
     fn drop(&mut self) {
-        self.0.abort();
+        self.task.abort();
     }
 }
 
@@ -78,6 +89,9 @@ impl Keeper {
                     tracing::warn!(%error, "the ring record cannot be stored in the bucket yet");
                 }
                 is_failing = outcome.is_err();
+                if !is_failing {
+                    self.registration.note_listed();
+                }
                 written = outcome.is_ok().then_some(goal);
                 check_at = Instant::now() + self.roster.config.heartbeat_timeout * CHECK_AFTER_TIMEOUTS;
             }
@@ -123,7 +137,7 @@ impl Keeper {
             if other.is_restored() && other.state != State::Left && other.id != own.id && other.writer == own.writer {
                 // The volume may be an older copy.
                 self.registration.write(Instance::lose_rows);
-                self.registration.gossip.forget(INGESTER_RING, &other.id);
+                self.registration.gossip.forget_former_name(INGESTER_RING, &other.id);
             }
         }
     }
@@ -142,6 +156,9 @@ impl Keeper {
         };
         if self.is_displaced() {
             return Ok(());
+        }
+        if wanted.is_none() && self.registration.stop.is_cancelled() {
+            self.registration.listing.lock().is_listed = false;
         }
         let departed = self.departed();
         let mut outdated = Vec::new();

@@ -25,18 +25,48 @@ pub(super) struct Registration {
     pub(super) config: LifecyclerConfig,
     pub(super) record: Mutex<Instance>,
     pub(super) stop: CancellationToken,
+    pub(super) listing: Mutex<Listing>,
     /// Times that an older process has replaced the record.
     overruled: AtomicU32,
 }
 
+/// What an ingester knows of its record in the bucket.
+pub(super) struct Listing {
+    pub(super) is_listed: bool,
+    /// Whether it becomes ACTIVE as soon as it is listed.
+    pub(super) is_waiting: bool,
+}
+
 impl Registration {
-    pub(super) fn new(gossip: Gossip, config: LifecyclerConfig, record: Instance) -> Self {
+    pub(super) fn new(gossip: Gossip, config: LifecyclerConfig, record: Instance, is_listed: bool) -> Self {
         Self {
             gossip,
             config,
             record: Mutex::new(record),
             stop: CancellationToken::new(),
+            listing: Mutex::new(Listing { is_listed, is_waiting: false }),
             overruled: AtomicU32::new(0),
+        }
+    }
+
+    /// Moves from PENDING to JOINING, then ACTIVE.
+    pub(super) fn activate(&self) {
+        self.write(|record, _| record.state = State::Joining);
+        self.write(|record, now_ms| {
+            record.state = State::Active;
+            record.holds_nothing = false;
+            if record.registered_ms == 0 {
+                record.registered_ms = now_ms;
+            }
+        });
+    }
+
+    /// Notes that the bucket has the record, and activates an instance that waits for that.
+    pub(super) fn note_listed(&self) {
+        let mut listing = self.listing.lock();
+        listing.is_listed = true;
+        if std::mem::take(&mut listing.is_waiting) {
+            self.activate();
         }
     }
 

@@ -220,3 +220,51 @@ async fn a_seal_that_is_not_served_brings_no_member_back() {
     cluster.refuse(&log_key(&seal.writer, 1));
     assert_eq!(cluster.cold_start().await.missing(), [""; 0]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_an_ingester_without_a_record_waits_for_the_bucket() {
+    // its last run, whether its volume is empty, and whether it takes writes during the outage
+    for (last_run, starts_empty, expect) in [
+        ("none", true, false),
+        ("crashed", true, true),
+        ("stopped", true, false),
+        ("stopped in the outage", true, true),
+        ("forgotten", false, false),
+        ("before a cold start", false, true),
+    ] {
+        let mut cluster = Cluster::new(3).await;
+        let config = |cluster: &Cluster| LifecyclerConfig {
+            starts_empty,
+            unregister_on_shutdown: false,
+            ..cluster.member("a", "a")
+        };
+        if last_run != "none" {
+            let earlier = Lifecycler::start(cluster.gossip.clone(), config(&cluster)).await.unwrap();
+            earlier.activate();
+            cluster.store.reject_next(if last_run == "stopped in the outage" { u64::MAX } else { 0 });
+            match last_run {
+                "stopped" | "stopped in the outage" => earlier.leave(0).await,
+                "forgotten" => assert!(cluster.gossip.forget(INGESTER_RING, "a")),
+                _ => {}
+            }
+        }
+        cluster.store.reject_next(u64::MAX);
+        if last_run == "before a cold start" {
+            cluster = cluster.cold_start().await;
+        }
+        // A restart of an ingester that waits changes nothing.
+        for _ in 0..2 {
+            sleep(HEARTBEATS).await;
+            let ingester = Lifecycler::start(cluster.gossip.clone(), config(&cluster)).await.unwrap();
+            ingester.activate();
+            sleep(HEARTBEATS).await;
+            let member = cluster.view().members()[0].clone();
+            assert_eq!([member.takes_writes(), member.instance.has_place()], [expect; 2], "{last_run}");
+        }
+        let ingester = Lifecycler::start(cluster.gossip.clone(), config(&cluster)).await.unwrap();
+        ingester.activate();
+        cluster.store.reject_next(0);
+        sleep(HEARTBEATS).await;
+        assert_eq!((ingester.state(), cluster.keys().await.len()), (State::Active, 1), "{last_run}");
+    }
+}

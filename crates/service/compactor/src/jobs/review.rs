@@ -1,15 +1,18 @@
 //! Reviews the root's loss records: keeps their states true, stores each in an object, and drops old ones from the
 //! root.
 
+mod given_up;
+
 use std::{collections::HashMap, time::Duration};
 
-use skald_catalog::{Change, Content, Extent, LossRecord, LossState, LossSubject, View, keys, replicas_cover};
+use skald_catalog::{Change, Content, Extent, LossRecord, LossState, LossSubject, Root, keys, replicas_cover};
 use skald_model::{CommitVector, LogPosition, Timestamp, Writer};
 
 use super::context::Context;
 use crate::{error::CompactError, neighbours::Neighbours, summary::FoldSummary};
 
 /// Settled losses stay in the root, and so in the metrics, for this long, and at most [`SETTLED_MAX`] of them.
+/// A loss of which queries warn stays longer.
 const SETTLED_AGE: Duration = Duration::from_secs(24 * 3600);
 const SETTLED_MAX: usize = 100;
 
@@ -38,7 +41,19 @@ impl ReviewJob {
         self.copies_flushed.retain(|subject, _| root.loss(subject).is_some_and(|loss| !loss.state.is_settled()));
         self.recorded_by.retain(|subject, _| root.loss(subject).is_some_and(|loss| !loss.state.is_settled()));
         let now = Timestamp(context.wall_clock.now_ns());
-        let mut change = Change { forgotten_losses: outdated(context.state.view(), now), ..Change::default() };
+        let missing = neighbours.missing_logs(now);
+        let mut change =
+            Change { losses: given_up::of_missing_logs(root, &missing, neighbours, now), ..Change::default() };
+        // Without its record, a missing log would be reported again.
+        let is_missing =
+            |loss: &LossRecord| missing.iter().any(|log| loss.subject == LossSubject::missing_log(log.writer.clone()));
+        let settled = root.losses.iter().filter(|loss| {
+            let is_changing = change.losses.iter().any(|changed| changed.subject == loss.subject);
+            loss.state.is_settled() && !is_changing && !is_missing(loss) && !excuses_absence(loss, root)
+        });
+        let (warning, others) = settled.partition(|loss| loss.warns() && !is_past_retention(loss, context));
+        change.forgotten_losses = outdated(others, now);
+        given_up::merge_excess(warning, &mut change, now);
         for loss in &root.losses {
             let state = match (&loss.subject, loss.state) {
                 (LossSubject::Wal { writer, .. }, LossState::Suspected) => {
@@ -119,7 +134,16 @@ impl ReviewJob {
             LossState::GivenUp => other.changed_at >= loss.found_at,
             state => !state.is_settled(),
         });
-        if !replicas_cover(&Extent::UNKNOWN, concurrent, spare) || neighbours.disks_lost_since(loss.found_at) > spare {
+        let concurrent: Vec<&LossRecord> = concurrent.collect();
+        let are_too_many = !replicas_cover(&Extent::UNKNOWN, concurrent.iter().copied(), spare)
+            || neighbours.disks_lost_since(loss.found_at) > spare;
+        // An operator may replace the next volume as soon as the copies are flushed, which is before their fold.
+        let is_volume = |other: &&LossRecord| {
+            other.state == LossState::Suspected && matches!(other.subject, LossSubject::Wal { .. })
+        };
+        let first = concurrent.iter().map(|other| other.found_at).min().unwrap_or(loss.found_at);
+        let are_in_turn = concurrent.iter().all(is_volume) && neighbours.were_lost_in_turn(concurrent.len(), first);
+        if are_too_many && !are_in_turn {
             return LossState::GivenUp;
         }
         if self.copies_are_folded(loss, writer, context, neighbours) { LossState::Healed } else { LossState::Suspected }
@@ -159,6 +183,10 @@ fn has_expired(loss: &LossRecord, context: &Context) -> bool {
     if loss.subject.is_folded() {
         return !context.state.view().content().entries().any(|entry| Some(&*entry.object) == loss.subject.object());
     }
+    is_past_retention(loss, context)
+}
+
+fn is_past_retention(loss: &LossRecord, context: &Context) -> bool {
     let rules = context.rules();
     loss.extents.iter().all(|Extent { tenant, through, .. }| {
         tenant.as_ref().is_some_and(|tenant| {
@@ -167,10 +195,8 @@ fn has_expired(loss: &LossRecord, context: &Context) -> bool {
     })
 }
 
-/// The settled losses that exceed [`SETTLED_AGE`] or [`SETTLED_MAX`].
-fn outdated(view: &View, now: Timestamp) -> Vec<LossSubject> {
-    let losses = view.root().losses.iter();
-    let mut settled: Vec<_> = losses.filter(|loss| loss.state.is_settled() && !excuses_absence(loss, view)).collect();
+/// The `settled` losses that exceed [`SETTLED_AGE`] or [`SETTLED_MAX`].
+fn outdated(mut settled: Vec<&LossRecord>, now: Timestamp) -> Vec<LossSubject> {
     settled.sort_by_key(|loss| loss.changed_at);
     let excess = settled.len().saturating_sub(SETTLED_MAX);
     let too_old = settled.partition_point(|loss| loss.changed_at < now.earlier_by(SETTLED_AGE));
@@ -178,12 +204,11 @@ fn outdated(view: &View, now: Timestamp) -> Vec<LossSubject> {
 }
 
 /// Whether readers would miss flushed objects again without the record.
-fn excuses_absence(loss: &LossRecord, view: &View) -> bool {
+fn excuses_absence(loss: &LossRecord, root: &Root) -> bool {
     let last = match &loss.subject {
         LossSubject::Object(key) => keys::parse_log_key(key),
         LossSubject::Gap { writer, seqs } => Some((writer.clone(), *seqs.end())),
         LossSubject::Wal { .. } => None,
     };
-    let root = view.root();
     last.is_some_and(|(writer, seq)| seq > root.consumed.get(&writer) && !root.ended.contains(&writer))
 }

@@ -196,7 +196,12 @@ impl Cluster {
 
     /// Adds the ingester `id` to the ring, with a writer of the same name.
     pub(super) fn join(&self, id: &str) {
-        let mut instance = Instance::new(INGESTER_RING, id, "i:1");
+        self.join_with(id, false);
+    }
+
+    /// Like [`Cluster::join`]. Forgetting an ingester that `holds_nothing` gives no loss record.
+    pub(super) fn join_with(&self, id: &str, holds_nothing: bool) {
+        let mut instance = Instance { holds_nothing, ..Instance::new(INGESTER_RING, id, "i:1") };
         instance.state = State::Active;
         instance.writer = Writer::new(id);
         self.rings.send_modify(|rings| _ = Arc::make_mut(rings).update(INGESTER_RING, instance, 1).unwrap());

@@ -1,10 +1,13 @@
 //! Repairs of buckets that compactors have written, and go on with.
 
+use std::time::Duration;
+
 use skald_blob::BlobStore;
-use skald_catalog::{Action, CatalogError, GRACE, LossState, Step};
+use skald_catalog::{Action, CatalogError, CommitId, Extent, GRACE, LossRecord, LossState, LossSubject, Step};
+use skald_model::{TenantId, Timestamp};
 
 use super::{
-    cluster::FORMATS,
+    cluster::{FORMATS, NOW_MS},
     deletion::delete_api,
     site::{HARMS, Harm, ROOT_COPY, Site},
 };
@@ -171,4 +174,30 @@ async fn an_object_at_a_collected_position_is_taken_in() {
     site.round().await;
     assert_eq!(site.rows().await, site.written);
     assert_eq!(site.repair(0).await, []);
+}
+
+#[tokio::test]
+async fn given_up_losses_stay_in_the_root_until_they_are_dismissed() {
+    let mut site = Site::new();
+    site.write([1]).await;
+    site.round().await;
+    let (catalog, now) = (&site.cluster.catalog, Timestamp::from_millis(NOW_MS as i64));
+    let last_week = now.earlier_by(Duration::from_secs(7 * 24 * 3600));
+    for number in 0..120 {
+        let tenant = TenantId::new(if number == 0 { "first" } else { "t" }).ok();
+        let extent = Extent { tenant, from: Timestamp(number), through: Timestamp(number), rows: Some(1) };
+        let subject = LossSubject::Object(format!("seg/0/{number}"));
+        let loss = LossRecord::new(subject, "gone", LossState::GivenUp, vec![extent], last_week.saturating_add(number));
+        catalog.report_loss(&loss, CommitId(number as u128)).await.unwrap();
+    }
+    site.round().await;
+    let losses = site.cluster.content().await.root().losses.clone();
+    let extents = Vec::from_iter(losses.iter().filter(|loss| loss.warns()).flat_map(|loss| &loss.extents));
+    let rows: Option<u64> = extents.iter().map(|extent| extent.rows).sum();
+    assert_eq!((losses.len(), extents.len(), rows), (100, 101, Some(120)), "the oldest are merged by tenant");
+
+    catalog.dismiss_losses(&losses, CommitId(0), now).await.unwrap();
+    site.round().await;
+    assert_eq!(site.cluster.content().await.root().losses.len(), 1, "the merged one is not a day old");
+    assert_eq!(site.verify().await.history.iter().filter(|loss| loss.is_dismissed).count(), 100);
 }

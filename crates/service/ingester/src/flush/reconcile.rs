@@ -32,6 +32,11 @@ impl Flusher {
         if correction.end == Some(LogEnd::Overtaken) {
             self.integrity.replaced(LogPosition { writer: volume.writer.clone(), seq: volume.committed });
         }
+        if correction.end == Some(LogEnd::Sealed) {
+            // Compactors recognise a returning volume by its log, but this log ends now.
+            let (id, now) = (CommitId(random128(&self.entropy)), Timestamp(self.clock.now_ns()));
+            self.catalog.heal_missing_log(&volume.writer, id, now).await?;
+        }
         for Gap { writer, seqs } in correction.gaps.iter().cloned() {
             let subject = LossSubject::Gap { writer, seqs };
             let cause = "the bucket was put back to a state before these flushes";

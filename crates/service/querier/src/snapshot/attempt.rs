@@ -48,6 +48,8 @@ pub(crate) struct Attempt {
     pub(super) regions: Mutex<Regions>,
     /// The views that the attempt has read.
     pub(super) views: Mutex<Views>,
+    /// The times at which the tenant's results may lack rows, according to these views.
+    omissions: Mutex<Vec<pb::Omission>>,
     /// Logs of which a view has reported a lost object.
     lost_writers: Mutex<Vec<Writer>>,
     /// The ingester of each object with memory sections.
@@ -102,6 +104,7 @@ impl Attempt {
             opened: Mutex::default(),
             regions: Mutex::default(),
             views: Mutex::default(),
+            omissions: Mutex::default(),
             lost_writers: Mutex::default(),
             offered: Mutex::default(),
         })
@@ -157,6 +160,24 @@ impl Attempt {
             None => self.compute(move |_, _| requests.iter().map(compile).collect::<Result<Vec<_>, _>>()).await?.into(),
         };
         Ok(Visible::new(self.storage.retention.clone(), self.now, deletions))
+    }
+
+    /// Notes the `omissions` of a snapshot of the times `read`. Times that have expired lack nothing.
+    pub(super) fn add_omissions(&self, omissions: &[pb::Omission], read: TimeRange) {
+        let mut known = self.omissions.lock();
+        for omission in omissions {
+            let (earliest, to) = self.retained_range((Timestamp::MIN, Timestamp(omission.to_ns)));
+            let from = earliest.max(Timestamp(omission.from_ns));
+            let omission = pb::Omission { is_read: from.max(read.0) < to.min(read.1), ..*omission };
+            if from < to && !known.contains(&omission) {
+                known.push(omission);
+            }
+        }
+    }
+
+    /// See [`pb::TaskOutcome::omissions`].
+    pub(crate) fn omissions(&self) -> Vec<pb::Omission> {
+        self.omissions.lock().clone()
     }
 
     pub(super) fn add_lost_writers(&self, writers: &[Writer]) {

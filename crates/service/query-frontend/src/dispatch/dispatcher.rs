@@ -52,6 +52,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Retries end this long before the deadline. Otherwise a timeout would take the place of the error that names the cause.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(300);
 
+/// Time for which a task that may do without the ingesters is retried with them. Another querier may well reach them.
+const INGESTERS_RETRIED_FOR: Duration = Duration::from_secs(1);
+
 /// Output and cost of a task.
 type Done<T> = (<T as TaskKind>::Output, pb::TaskStats);
 
@@ -201,6 +204,7 @@ impl Dispatcher {
         let mut avoided = Vec::new();
         let mut querier_error = None;
         let mut attempt = 0;
+        let began = tokio::time::Instant::now();
         loop {
             // The spares may be dead, so they get only every other attempt.
             let wants_spare = querier_error.is_some() && attempt % 2 == 1;
@@ -208,7 +212,11 @@ impl Dispatcher {
                 Some(spare) => spare,
                 None => self.scheduler(request.deadline).await?,
             };
-            let message = || to_message(request, tenant, task.clone().into_task(), avoided.clone());
+            let is_last_resort = attempt == self.retries_max
+                || (attempt > 0 && began.elapsed() >= INGESTERS_RETRIED_FOR)
+                || request.omissions.lack_ingesters();
+            let history_before_ns = if is_last_resort { request.history_before_ns } else { None };
+            let message = || to_message(request, tenant, task.clone().into_task(), avoided.clone(), history_before_ns);
             // Boxed, because the futures of queries contain this one many times over.
             let call = Box::pin(self.balancer.execute(&scheduler, message()?, move || message().ok()));
             let response = tokio::select! {
@@ -291,6 +299,7 @@ fn to_message(
     tenant: &TenantId,
     task: Task,
     avoided_queriers: Vec<String>,
+    history_before_ns: Option<i64>,
 ) -> Result<pb::ExecuteRequest, QueryError> {
     let remaining = request.deadline.saturating_duration_since(Instant::now());
     if remaining.is_zero() {
@@ -309,6 +318,7 @@ fn to_message(
         is_rule: request.caller.has_ruler_token,
         memory_max: request.task_memory_max,
         no_optimizations: request.optimizations.are_off(),
+        history_before_ns,
     })
 }
 
@@ -318,7 +328,7 @@ fn check_response(
     tenant: &TenantId,
     response: Result<pb::TaskOutcome, RpcError>,
 ) -> Result<(Outcome, pb::TaskStats), QueryError> {
-    let pb::TaskOutcome { outcome, stats, basis, no_optimizations, .. } = response?;
+    let pb::TaskOutcome { outcome, stats, basis, no_optimizations, omissions, .. } = response?;
     let outcome = outcome.ok_or_else(|| QueryError::internal("a task ended without an outcome"))?;
     let purpose = match outcome {
         Outcome::Error(error) => return Err(error.into()),
@@ -328,6 +338,7 @@ fn check_response(
         Outcome::Freshness(_) => Some(Purpose::Validators),
         _ => Some(Purpose::Result),
     };
+    request.omissions.add(omissions, purpose == Some(Purpose::Result));
     if let Some(((own, outer), purpose)) = request.read_states.split_last().zip(purpose) {
         own.lock().add(tenant, purpose, basis.as_ref());
         // The validators of partial aggregates vouch for cached results, which go into a result of the graph.

@@ -9,12 +9,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use skald_http_formats::params::Params;
-use skald_logql::{Expr, Optimizations, ParseError, syntax::may_have_alias};
+use skald_logql::{Expr, LogEntries, Optimizations, ParseError, syntax::may_have_alias};
 
 use super::{grafana, response, sending::ResponseBody};
 use crate::{
     engine::Engine,
     error::QueryError,
+    merge::Stats,
     metric_query::largest,
     request::{RequestContext, StreamsRequest, check},
 };
@@ -75,6 +76,12 @@ impl Call {
             .then(|| ExplainRequest { bounds: self.request.scope.bounds(), optimizations: self.request.optimizations })
     }
 
+    /// Returns the statistics and warnings for the client of a result with the log lines `returned`.
+    fn shown(&self, mut stats: Stats, returned: &[LogEntries]) -> Stats {
+        stats.warnings.extend(self.request.omissions.warnings());
+        stats.shown_to(&self.request.scope, returned)
+    }
+
     /// Returns the context for a retry with the largest series, if a Logs Drilldown query exceeded the series limit.
     fn largest_instead<T>(&self, result: &Result<T, QueryError>) -> Option<RequestContext> {
         let error = result.as_ref().err().filter(|_| self.is_drilldown)?;
@@ -96,7 +103,7 @@ pub(crate) async fn handle(engine: Arc<Engine>, endpoint: Endpoint, call: Call) 
         Endpoint::Series => {
             let parameters = StreamsRequest::parse_series(&call.params, call.now_ns)?;
             let uses = streams(&engine, &call, parameters).await?;
-            encode(&engine, move || Ok(response::series_body(uses.keys()))).await
+            encode_list(&engine, &call, move || Ok(response::series_body(uses.keys()))).await
         }
         Endpoint::IndexStats => index_stats(&engine, &call).await,
         Endpoint::DetectedLabels => detected_labels(&engine, &call).await,
@@ -156,6 +163,16 @@ async fn encode(
     write: impl FnOnce() -> Result<Vec<u8>, QueryError> + Send + 'static,
 ) -> Result<Bytes, QueryError> {
     engine.dispatcher.work(write).await.map(Bytes::from)
+}
+
+/// Like [`encode`], for a list of labels or streams, which has no warnings of its own.
+async fn encode_list(
+    engine: &Engine,
+    call: &Call,
+    write: impl FnOnce() -> Result<Vec<u8>, QueryError> + Send + 'static,
+) -> Result<Bytes, QueryError> {
+    let warnings = call.request.omissions.warnings();
+    encode(engine, move || Ok(response::with_warnings(write()?, &warnings))).await
 }
 
 /// Serves `format_query`. Returns the status and body.

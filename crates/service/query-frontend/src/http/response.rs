@@ -42,6 +42,17 @@ fn write_warnings(out: &mut Vec<u8>, warnings: &[String]) {
     }
 }
 
+/// Adds `warnings` to a `body` that is an object without any.
+pub(crate) fn with_warnings(mut body: Vec<u8>, warnings: &[String]) -> Vec<u8> {
+    let Some(last) = body.iter().rposition(|&byte| byte == b'}') else { return body };
+    let mut member = Vec::new();
+    write_warnings(&mut member, warnings);
+    // The only member of an object has no comma before it.
+    let skipped = usize::from(last == 1);
+    body.splice(last..last, member.into_iter().skip(skipped));
+    body
+}
+
 /// Writes the end of a query's body: statistics and warnings.
 fn close_data(out: &mut Vec<u8>, stats: &Stats) {
     out.extend_from_slice(b",\"stats\":");

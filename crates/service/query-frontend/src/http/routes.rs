@@ -16,9 +16,10 @@ use axum::{
 use bytes::Bytes;
 use skald_access::User;
 use skald_config::LimitsHandle;
-use skald_http_formats::{NO_OPTIMIZATIONS, params::Params};
+use skald_http_formats::{NO_OPTIMIZATIONS, WARNING, params::Params};
 use skald_logql::{Budget, Optimizations};
 use skald_memory::{Memory, Part, Shortage};
+use skald_model::Timestamp;
 use skald_runtime::Clock;
 use skald_server::{
     ApiError, Audit, AuditLine, FORM_BYTES_MAX, Lease, Rulers, Tenants, current_request_id, is_long_get,
@@ -36,7 +37,7 @@ use crate::{
     error::QueryError,
     explore::{UsageRequest, report_usage_of_tenants},
     metric_query::largest,
-    request::{Caller, RequestContext, Scope},
+    request::{Caller, InstantRequest, Omissions, RequestContext, Scope, time_range},
 };
 
 /// State shared by the routes.
@@ -47,6 +48,8 @@ pub(crate) struct RouteState {
     pub(crate) memory: Memory,
     pub(crate) clock: Clock,
     pub(crate) log_queries_longer_than: Duration,
+    /// See [`crate::QueryFrontendParts::history_age`].
+    pub(crate) history_age: Option<Duration>,
     pub(crate) running: Arc<Running>,
 }
 
@@ -146,6 +149,8 @@ async fn serve_inner(
     let parallelism = limits.max_query_parallelism.max(1) as usize;
     let memory = Budget::within(shared.memory.share(Part::Queries), u64::MAX);
     let cache_control = parts.headers.get(header::CACHE_CONTROL).and_then(|v| v.to_str().ok()).unwrap_or("");
+    let (now_ns, omissions) = (shared.clock.now_ns(), Omissions::default());
+    let history_age = if caller.needs_all_lines() { None } else { shared.history_age };
     let call = Call {
         request: RequestContext {
             query_ns: 0,
@@ -163,11 +168,13 @@ async fn serve_inner(
             wants_largest: false,
             own_series_max: None,
             has_old_querier: Arc::default(),
+            omissions: omissions.clone(),
+            history_before_ns: history_age.and_then(|age| end_of_history(age, &endpoint, &params, now_ns)),
             memory: memory.clone(),
             bytes_read: audit.map_or_else(Arc::default, |audit| Arc::clone(&audit.bytes)),
         },
         params,
-        now_ns: shared.clock.now_ns(),
+        now_ns,
         categorize: wants_categorized_labels(&parts.headers),
         is_drilldown: largest::is_drilldown(&parts.headers),
     };
@@ -185,7 +192,7 @@ async fn serve_inner(
     };
     let result = result.map_err(|error| caller.explain(error.after(query_timeout)));
     log(shared.log_queries_longer_than, &endpoint, &id, &tenant, started.elapsed(), &result);
-    let body = result?;
+    let (body, warnings) = (result?, omissions.warnings());
     let headers = if let ResponseBody::Export(_, export) = &body { Some(export.format.headers()) } else { None };
     let interrupted = active.interrupted(parts.extensions.get::<Lease>().cloned().unwrap_or_default());
     let body = body.into_body(
@@ -194,10 +201,27 @@ async fn serve_inner(
         interrupted,
         parts.extensions.get::<AuditLine>().cloned(),
     );
-    Ok(match headers {
+    let mut response = match headers {
         Some(headers) => (headers, body).into_response(),
         None => json(StatusCode::OK, body),
-    })
+    };
+    if !warnings.is_empty() {
+        let value = HeaderValue::from_str(&warnings.join("; ")).expect("these warnings are ASCII");
+        response.headers_mut().insert(WARNING, value);
+    }
+    Ok(response)
+}
+
+/// Returns the time that is `age` ago, if the request's range ends before it and may be answered without the ingesters.
+/// Queriers check each task against that time, because offsets and baselines can reach beyond the range.
+fn end_of_history(age: Duration, endpoint: &Endpoint, params: &Params, now_ns: i64) -> Option<i64> {
+    let end_ns = match endpoint {
+        Endpoint::Export => return None,
+        Endpoint::Query => InstantRequest::parse(params, now_ns).ok()?.time_ns,
+        _ => time_range(params, now_ns).ok()?.1,
+    };
+    let before = Timestamp(now_ns).earlier_by(age);
+    (end_ns < before.0).then_some(before.0)
 }
 
 /// Guard that keeps a request listed, and counts it at its end. That of an export outlives the handler.

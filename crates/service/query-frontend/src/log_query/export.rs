@@ -15,7 +15,7 @@ use std::{sync::Arc, time::Instant};
 
 use skald_limits::ByteSize;
 use skald_logql::LogEntries;
-use skald_model::Direction;
+use skald_model::{Direction, TimeSet};
 
 pub(crate) use format::Format;
 
@@ -49,6 +49,8 @@ pub(crate) struct Export {
     pub(crate) format: Format,
     cursor: Cursor,
     is_first_page: bool,
+    /// The warnings in the header of the response, once the first page is read.
+    announced: Option<Vec<String>>,
     page_lines: u64,
     window_ns: i64,
 }
@@ -72,6 +74,7 @@ impl Export {
             format,
             cursor,
             is_first_page: true,
+            announced: None,
             page_lines: FIRST_PAGE_LINES,
             window_ns: FIRST_WINDOW_NS,
         })
@@ -90,6 +93,7 @@ impl Export {
             return Ok(Some(Vec::new()));
         }
         let (page, matches) = result.map_err(|error| error.after(timeout))?;
+        self.check_warnings()?;
         let next = page.next;
         self.request.memory.charge(2 * page.parts.iter().map(LogEntries::bytes).sum::<usize>())?;
         let format = self.format.clone();
@@ -108,6 +112,22 @@ impl Export {
         let window_ns = if next.is_some() { self.window_ns / 2 } else { self.window_ns * 8 };
         self.window_ns = window_ns.clamp(WINDOW_NS_MIN, WINDOW_NS_MAX);
         Ok(Some(text))
+    }
+
+    /// Fails if lines have gone missing since the first page, because only the header can warn of that.
+    fn check_warnings(&mut self) -> Result<(), QueryError> {
+        self.request.omissions.cover(&TimeSet::from(self.query.range.times()));
+        let warnings = self.request.omissions.warnings();
+        let announced = self.announced.get_or_insert_with(|| warnings.clone());
+        match warnings.into_iter().find(|warning| !announced.contains(warning)) {
+            Some(warning) => Err(QueryError::internal(warning)),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns whether the times that may lack lines are known. They come with a page that has been read.
+    pub(crate) fn knows_omissions(&self) -> bool {
+        self.announced.is_some()
     }
 
     /// Returns whether to try again with a smaller page, because lines may suddenly be longer or denser.

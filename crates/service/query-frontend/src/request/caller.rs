@@ -67,6 +67,11 @@ impl Caller {
         self.has_tag("source=ruler")
     }
 
+    /// Returns whether the result is acted on or stored elsewhere, where no warning would be seen.
+    pub(crate) fn needs_all_lines(&self) -> bool {
+        self.has_ruler_token || self.is_ruler() || self.has_tag("source=copy")
+    }
+
     /// Returns whether the request draws the histogram above the lines in Grafana's Explore.
     pub(crate) fn is_histogram(&self) -> bool {
         self.has_tag("source=logvolhist")

@@ -16,7 +16,7 @@ use skald_model::{ErrorCode, TenantId, TimeRange};
 use skald_wire::pb;
 use tokio::sync::Semaphore;
 
-use super::{caller::Caller, scope::Scope};
+use super::{caller::Caller, omissions::Omissions, scope::Scope};
 use crate::error::QueryError;
 
 /// The purpose of a task.
@@ -66,6 +66,9 @@ pub(crate) struct RequestContext {
     pub(crate) bytes_read: Arc<AtomicU64>,
     /// True if an [old querier](crate::dispatch::old_queriers) has run one of its tasks.
     pub(crate) has_old_querier: Arc<AtomicBool>,
+    pub(crate) omissions: Omissions,
+    /// Set if the request may be answered without the ingesters. See [`pb::ExecuteRequest::history_before_ns`].
+    pub(crate) history_before_ns: Option<i64>,
     /// Maximum number of concurrent tasks (`max_query_parallelism`), and a permit for each.
     pub(crate) parallelism: usize,
     pub(crate) task_permits: Arc<Semaphore>,

@@ -96,7 +96,10 @@ pub(crate) async fn look_up(
         };
         let lookup = tokio::time::timeout(timeout, try_look_up(cache, request, store, query, splits.clone(), stats));
         match lookup.await.unwrap_or_else(|_| Err(QueryError::timed_out())) {
-            Ok(found) => return found,
+            Ok(found) => {
+                request.omissions.cover(&query.reach.times_of(splits));
+                return found;
+            }
             // Validators span whole intervals, so the query itself may not meet what failed them.
             Err(error) => tracing::debug!(request_id = %request.id, %error, "query runs without the results cache"),
         }

@@ -152,6 +152,7 @@ async fn a_dropped_request_drops_its_tasks() {
         workers: Workers::new(2),
         rulers: Default::default(),
         max_retries: 2,
+        history_age: None,
         align_queries_with_step: false,
         log_queries_longer_than: std::time::Duration::ZERO,
         tail_proxy_url: String::new(),

@@ -63,6 +63,7 @@ async fn frontend(tail_proxy_url: &str) -> (String, Arc<QueryFrontend>) {
         workers: Workers::new(2),
         rulers: Default::default(),
         max_retries: 0,
+        history_age: None,
         align_queries_with_step: false,
         log_queries_longer_than: std::time::Duration::ZERO,
         tail_proxy_url: tail_proxy_url.to_owned(),

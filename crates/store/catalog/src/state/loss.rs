@@ -45,7 +45,7 @@ pub enum LossState {
     Open,
     /// All rows are stored again.
     Healed,
-    /// The rows are gone, and queries are answered without them.
+    /// The rows are gone, and queries are answered without them, with a warning.
     GivenUp,
     /// Retention or a delete request has removed the rows anyway.
     Expired,
@@ -66,9 +66,24 @@ pub struct LossRecord {
     pub changed_at: Timestamp,
     /// Tenants and times that include all unreadable rows.
     pub extents: Vec<Extent>,
+    /// Whether an operator has ended the alert and the warnings about rows that were given up.
+    pub is_dismissed: bool,
 }
 
+/// The part of a write-ahead log in [`LossSubject::missing_log`].
+const UNFLUSHED_PART: &str = "all that was not flushed";
+
 impl LossSubject {
+    /// The unflushed rows of an ingester that is forgotten, or is down while others are forgotten.
+    pub fn missing_log(writer: Writer) -> Self {
+        Self::Wal { writer, part: UNFLUSHED_PART.to_owned() }
+    }
+
+    /// Whether this is a [`LossSubject::missing_log`].
+    pub fn is_missing_log(&self) -> bool {
+        matches!(self, Self::Wal { part, .. } if part == UNFLUSHED_PART)
+    }
+
     /// The flushed object at `position`.
     pub fn flushed(position: &LogPosition) -> Self {
         Self::Object(keys::log_key(&position.writer, position.seq))
@@ -138,7 +153,7 @@ impl LossState {
         matches!(self, Self::Covered | Self::Open)
     }
 
-    /// Whether nothing is left to do, and readers ignore the loss.
+    /// Whether nothing is left to do, and no query fails for the loss.
     pub const fn is_settled(self) -> bool {
         matches!(self, Self::Healed | Self::GivenUp | Self::Expired)
     }
@@ -153,13 +168,25 @@ impl LossRecord {
         extents: Vec<Extent>,
         now: Timestamp,
     ) -> Self {
-        Self { subject, cause: cause.into(), state, found_at: now, changed_at: now, extents }
+        Self { subject, cause: cause.into(), state, found_at: now, changed_at: now, extents, is_dismissed: false }
+    }
+
+    /// The loss of the rows that `writer` had acknowledged before `until` and not flushed.
+    pub fn of_missing_log(writer: Writer, until: Timestamp, now: Timestamp) -> Self {
+        let cause = "more ingesters are forgotten or down than replication tolerates";
+        let loss = Self::new(LossSubject::missing_log(writer), cause, LossState::GivenUp, vec![Extent::UNKNOWN], now);
+        Self { found_at: until, ..loss }
+    }
+
+    /// Whether queries of its extents must warn that they may lack rows.
+    pub fn warns(&self) -> bool {
+        self.state == LossState::GivenUp && !self.is_dismissed && !self.extents.is_empty()
     }
 
     /// The same loss in another state.
     #[must_use]
     pub fn with_state(&self, state: LossState, now: Timestamp) -> Self {
-        Self { state, changed_at: now, ..self.clone() }
+        Self { state, changed_at: now, is_dismissed: false, ..self.clone() }
     }
 
     /// The error of a query that needs the rows of `extent`.

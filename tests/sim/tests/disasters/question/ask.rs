@@ -23,14 +23,14 @@ pub(crate) struct Refusal {
 }
 
 impl Question {
-    /// Asks `server`. The error is a [`Refusal`], unless the response is malformed.
-    pub(crate) async fn ask(self, server: Server) -> Result<Tally> {
-        let server = Server { header: self.header, ..server };
+    /// Asks `server`, and returns its warning of missing lines too. The error is a [`Refusal`], unless the response is malformed.
+    pub(crate) async fn ask(self, server: Server) -> Result<(Tally, Option<String>)> {
+        let server = Server { header: self.header, warning: Default::default(), ..server };
         let mut tally = Tally::new();
         for (key, amount) in self.items(&server).await? {
             *tally.entry(key).or_default() += amount;
         }
-        Ok(tally)
+        Ok((tally, server.warning.get().cloned()))
     }
 
     async fn items(&self, server: &Server) -> Result<Vec<(String, u64)>> {

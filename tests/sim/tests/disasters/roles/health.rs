@@ -2,7 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skald_monitor::{Dependency, Membership, Monitor, Work, watched_ingesters};
+use anyhow::Result;
+use skald_blob::{BlobStore, Pacer};
+use skald_monitor::{BucketCheck, Dependency, Membership, Monitor, Operations, Work, watched_ingesters};
 use skald_outliers::Outliers;
 use skald_ring::{Health, HealthCheck};
 use skald_wire::api::{ClientFactory, IngesterApi};
@@ -14,7 +16,7 @@ use crate::fault::Fault;
 const NOTICED_AFTER: Duration = Duration::from_secs(3);
 
 impl Start {
-    /// Stands in for the program's probe of the bucket, which takes some time to notice a fault.
+    /// Without zones, this stands in for the probes of the bucket, which take some time to notice a fault.
     pub(super) fn health(&self) -> HealthCheck {
         let (environment, role) = (self.environment.clone(), self.role);
         let faults = [Fault::Outage, Fault::CutOff(role), Fault::SlowBucket(role)];
@@ -38,6 +40,28 @@ impl Start {
         };
         tokio::spawn(membership.run());
         Some(monitor)
+    }
+
+    /// Returns the monitor of a process that needs only the bucket, if the scenario has zones, and the store for its role.
+    pub(super) async fn probed_store(
+        &self,
+        work: Work,
+        need: Dependency,
+    ) -> Result<(Option<Monitor>, Arc<dyn BlobStore>)> {
+        let Some(monitor) = self.monitor(work, &[need]) else { return Ok((None, self.store())) };
+        let store = self.probe_bucket(&monitor, need).await?;
+        Ok((Some(monitor), store))
+    }
+
+    /// Starts the real probes of the bucket, and returns the store whose requests call for them.
+    pub(super) async fn probe_bucket(&self, monitor: &Monitor, need: Dependency) -> Result<Arc<dyn BlobStore>> {
+        let writes = need == Dependency::BucketWrites;
+        let needs = Operations { writes, reads: !writes, deletes: false, other_writers: true };
+        let check = BucketCheck::start(self.store(), Pacer::default(), needs, monitor.clone()).await;
+        let mut check = check.map_err(anyhow::Error::msg)?;
+        let store = check.watched_store();
+        tokio::spawn(async move { check.run().await });
+        Ok(store)
     }
 
     pub(super) fn watched_ingesters(&self, monitor: Option<&Monitor>) -> ClientFactory<dyn IngesterApi> {

@@ -21,7 +21,7 @@ use crate::{
 impl Start {
     pub(crate) async fn ruler(self, alerting: Alerting) -> Result<Started> {
         let environment = &self.environment;
-        let needs = [Dependency::Gossip, Dependency::Frontends, Dependency::Relay];
+        let needs = [Dependency::Gossip, Dependency::BucketReads, Dependency::Frontends, Dependency::Relay];
         let monitor = self.monitor(Work::Rules, &needs).context("a scenario with zones")?;
         let (folder, token) = (tempfile::tempdir()?, RulerToken::random());
         let links = Links::new(alerting, environment.clone(), self.role, token.header.clone());
@@ -44,7 +44,7 @@ impl Start {
             failover: ring.heartbeat_timeout,
             wal_dir: folder.path().join("wal"),
             path_prefix: String::new(),
-            store: self.store(),
+            store: self.probe_bucket(&monitor, Dependency::BucketReads).await?,
             limits: self.limits.clone(),
             ring: Arc::new(move || gossip.view(RULER_RING, &ring)),
             monitor: monitor.clone(),

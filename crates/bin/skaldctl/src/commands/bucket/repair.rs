@@ -8,9 +8,9 @@ use skald_runtime::Clock;
 
 use super::{
     examine::{Findings, examine},
-    text::{extent_lines, repair_command},
+    text::{extent_lines, print, repair_command},
 };
-use crate::{bucket, cli::RepairArgs, error::mark_closed_output, session::Session, terminal};
+use crate::{bucket, cli::RepairArgs, session::Session, terminal};
 
 /// Runs `bucket repair`.
 ///
@@ -74,8 +74,4 @@ fn summary(steps: &[Step]) -> String {
         Some(rows) => format!("the plan gives up {rows} rows"),
         None => "the plan gives up an unknown number of rows".to_owned(),
     }
-}
-
-fn print(text: &str) -> anyhow::Result<()> {
-    Ok(terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?)
 }

@@ -5,11 +5,11 @@ use std::{collections::HashSet, fmt::Write as _, io::Write as _};
 
 use anstyle::Style;
 use anyhow::bail;
-use skald_catalog::{Audit, Catalog, Extent, Loss, LossKind, LossSubject, Role, SHARD_ZERO};
+use skald_catalog::{Audit, Catalog, Extent, Loss, LossKind, Role, SHARD_ZERO};
 
 use super::{
     examine::{Findings, examine},
-    text::{extent_lines, repair_command},
+    text::{extent_lines, loss_lines, repair_command},
     window_filters,
 };
 use crate::{
@@ -76,12 +76,7 @@ fn problems(findings: &Findings) -> String {
 
 /// Findings that do not fail the verification.
 fn remarks(audit: &Audit, session: &Session) -> String {
-    let history = audit.history.iter().map(|record| {
-        let at = rfc3339_millis(record.found_at.as_nanos(), &session.zone);
-        let kind = if matches!(record.subject, LossSubject::Gap { .. }) { "gap of " } else { "" };
-        let extents = extent_lines(&record.extents);
-        format!("{:<13}{kind}{}: {}; found at {at}\n{extents}", record.state.name(), record.subject, record.cause)
-    });
+    let history = audit.history.iter().map(|record| loss_lines(record, session));
     let unread = audit.unread.iter().map(|key| {
         format!("unread       {key}: its log has gone on or ended without it; `skaldctl bucket repair` takes it in\n")
     });

@@ -11,7 +11,6 @@ const WAITING_PARTS: &str = "32000 parts of queries of one tenant may wait";
 pub(super) const KEYS: &[Foreign] = &[
     harmless("query_engine", ONE_ENGINE),
     harmless("query_scheduler.scheduler_ring", ONE_RING),
-    harmless("querier.query_ingesters_within", "every query asks the ingesters, which know what they hold"),
     replaced("querier.tail_max_duration", "a live tail ends after an hour, and clients reconnect")
         .unless(&["1h", "1h0m0s"]),
     harmless("querier.extra_query_delay", CONSTANT),

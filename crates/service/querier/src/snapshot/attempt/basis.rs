@@ -12,8 +12,9 @@ pub(in crate::snapshot) struct Views {
     oldest_generation: Option<u64>,
     /// A hash of the pending delete requests of the first view.
     deletions: Option<u64>,
-    /// True if a replica is lost, which may have no copy, or the views differ in their delete requests.
-    is_unsettled: bool,
+    /// True if a replica is lost, which may have no copy, the views differ in their delete requests, or a snapshot has
+    /// done without the ingesters.
+    pub(in crate::snapshot) is_unsettled: bool,
     /// See [`pb::Basis::lacks_ingester`].
     pub(in crate::snapshot) lacks_ingester: bool,
 }

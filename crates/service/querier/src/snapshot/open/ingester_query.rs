@@ -256,7 +256,7 @@ impl IngesterQuery for StreamList {
         let Timestamp(seen_from_ns) = self.visible_since;
         let labels = self.listing.label_name().map(|name| pb::LabelsRequest { name: name.to_owned(), seen_from_ns });
         let selection = pb::Selection { from_ns: self.range.0.0, labels, ..scope.to_selection(attempt) };
-        ingesters::streams(attempt, &selection).await
+        ingesters::streams(attempt, scope, &selection).await
     }
 
     async fn receive(_: &Attempt, responses: Self::Answer) -> Result<(Self::Answer, TimeSet), Failure> {
@@ -283,8 +283,8 @@ impl IngesterQuery for MemoryTimes {
     type Answer = Unflushed;
     const READS_ROWS: bool = false;
 
-    async fn send(&self, attempt: &Attempt, _: &Scope) -> Result<Responses<Self::Response>, Failure> {
-        ingesters::bounds(attempt).await
+    async fn send(&self, attempt: &Attempt, scope: &Scope) -> Result<Responses<Self::Response>, Failure> {
+        ingesters::bounds(attempt, scope).await
     }
 
     async fn receive(_: &Attempt, responses: ByIngester<Self::Response>) -> Result<(Unflushed, TimeSet), Failure> {

@@ -35,8 +35,8 @@ pub(crate) struct Responses<T> {
     pub(crate) by_ingester: ByIngester<T>,
     pub(crate) need: CommitVector,
     quorum: ReadQuorum,
-    /// Number of ingesters that were asked.
-    pub(crate) asked: usize,
+    /// Ids of the ingesters that were asked, and whose response is not here.
+    pub(crate) silent: Vec<String>,
 }
 
 /// A memory section, and the ingester that has it.
@@ -95,9 +95,10 @@ pub(crate) fn decode_message(
 /// Calls all ingesters that may have rows of the tenant, and checks that their responses together lack none.
 ///
 /// # Errors
-/// If more ingesters fail than the replication factor tolerates.
+/// If more ingesters fail than the replication factor tolerates, unless the task may read `scope` from the bucket alone.
 async fn call_all<T, F>(
     attempt: &Attempt,
+    scope: &Scope,
     call: impl Fn(Arc<dyn IngesterApi>, pb::StandbyRequest) -> F + Sync,
 ) -> Result<Responses<T>, Failure>
 where
@@ -111,11 +112,26 @@ where
     }
     // `need` starts with the positions of ingesters that have left or are not asked, since nobody else reports those.
     let Targets { set, bystanders, mut need } = cluster.read_set(tenant, !attempt.lost_writers().is_empty()).await;
-    if set.members.is_empty() {
-        return Err(Failure::internal("empty ring: no ingester is registered"));
-    }
     let (replies, quorum) = rounds::run(attempt, &set, &bystanders, &call).await?;
-    quorum.check().map_err(|error| Failure::internal(error.to_string()))?;
+    let checked = if set.members.is_empty() {
+        Err("empty ring: no ingester is registered".to_owned())
+    } else {
+        quorum.check().map_err(|error| error.to_string())
+    };
+    if let Err(reason) = checked {
+        let (from, to) = scope.range;
+        if cost.history_before_ns.is_none_or(|before_ns| to.0 > before_ns) {
+            return Err(Failure::internal(reason));
+        }
+        let cause = pb::omission::Cause::IngestersDown.into();
+        attempt.add_omissions(&[pb::Omission { cause, from_ns: from.0, to_ns: to.0, is_read: true }], scope.range);
+        attempt.views.lock().is_unsettled = true;
+        // The replies so far are left out, because chance decides which have arrived. Heartbeats tell the last flushes.
+        for member in &set.members {
+            member.instance.writer.iter().for_each(|writer| need.raise(writer, member.instance.last_seq));
+        }
+        return Ok(Responses { by_ingester: Vec::new(), need, quorum, silent: Vec::new() });
+    }
     let mut by_ingester = Vec::with_capacity(replies.len());
     for (instance, reply) in replies {
         need.merge(&reply.need);
@@ -124,7 +140,9 @@ where
     // A merge breaks ties by the order of its inputs, which must not depend on who responded first.
     by_ingester.sort_by(|a, b| a.0.id.cmp(&b.0.id));
     add(&cost.ingesters, by_ingester.len() as u64);
-    Ok(Responses { by_ingester, need, quorum, asked: set.members.len() })
+    let asked = set.members.iter().map(|member| &member.instance.id);
+    let silent = asked.filter(|id| by_ingester.iter().all(|(instance, _)| instance.id != **id)).cloned().collect();
+    Ok(Responses { by_ingester, need, quorum, silent })
 }
 
 /// Requests the rows in memory.
@@ -136,7 +154,7 @@ pub(crate) async fn rows(
     if scope.pushed_down().is_some_and(LogExpr::needs_own_names) {
         request.query += OWN_NAMES_GUARD;
     }
-    let calls = call_all(attempt, |api, standby| {
+    let calls = call_all(attempt, scope, |api, standby| {
         let mut request = request.clone();
         request.selection.get_or_insert_default().standby = Some(standby);
         async move {
@@ -160,7 +178,7 @@ pub(crate) async fn rows(
             Reply::new(first.need.take(), first.reliance.take(), (api, first, rest))
         }
     });
-    let Responses { by_ingester: begun, need, quorum, asked } = calls.await?;
+    let Responses { by_ingester: begun, need, quorum, silent } = calls.await?;
     let mut by_ingester = Vec::with_capacity(begun.len());
     for (instance, (client, first, rest)) in begun {
         let responder = Arc::new(Responder {
@@ -174,15 +192,16 @@ pub(crate) async fn rows(
         by_ingester
             .push((instance, IngesterRows { has_altered: first.has_altered_streams(), first, times, rest, responder }));
     }
-    Ok(Responses { by_ingester, need, quorum, asked })
+    Ok(Responses { by_ingester, need, quorum, silent })
 }
 
 /// Requests the streams in memory, or their labels if the selection says so.
 pub(crate) async fn streams(
     attempt: &Attempt,
+    scope: &Scope,
     selection: &pb::Selection,
 ) -> Result<Responses<pb::StreamsResponse>, Failure> {
-    call_all(attempt, |api, standby| {
+    call_all(attempt, scope, |api, standby| {
         let selection = pb::Selection { standby: Some(standby), ..selection.clone() };
         async move {
             let mut response = api.streams(selection).await?;
@@ -193,8 +212,8 @@ pub(crate) async fn streams(
 }
 
 /// Requests the time range of the rows in memory. The responses have arrivals only if no ingester is silent.
-pub(crate) async fn bounds(attempt: &Attempt) -> Result<Responses<pb::BoundsResponse>, Failure> {
-    let calls = call_all(attempt, |api, standby| {
+pub(crate) async fn bounds(attempt: &Attempt, scope: &Scope) -> Result<Responses<pb::BoundsResponse>, Failure> {
+    let calls = call_all(attempt, scope, |api, standby| {
         let request = pb::BoundsRequest { tenant: attempt.tenant.as_str().to_owned(), standby: Some(standby) };
         async move {
             let mut response = api.bounds(request).await?;
@@ -202,7 +221,7 @@ pub(crate) async fn bounds(attempt: &Attempt) -> Result<Responses<pb::BoundsResp
         }
     });
     let mut responses: Responses<pb::BoundsResponse> = calls.await?;
-    if responses.by_ingester.len() < responses.asked {
+    if !responses.silent.is_empty() {
         responses.by_ingester.iter_mut().for_each(|(_, bounds)| bounds.arrivals = None);
     }
     Ok(responses)

@@ -22,11 +22,16 @@ const HEDGE_DELAY: Duration = Duration::from_secs(1);
 const _: () = assert!(SLOW_CALL.as_millis() < HEDGE_DELAY.as_millis());
 
 /// Fetches a view that covers `need` and meets the tenant's floor. It has the tenant's delete requests, and the sections
-/// that may contain rows in `scope`.
+/// that may contain rows in `scope`. The `silent` ingesters have not answered the query.
 ///
 /// # Errors
 /// If no gateway can provide such a view, or rows in `scope` are lost.
-pub(crate) async fn fetch(attempt: &Attempt, scope: &Scope, need: &CommitVector) -> Result<pb::ViewResponse, Failure> {
+pub(crate) async fn fetch(
+    attempt: &Attempt,
+    scope: &Scope,
+    need: &CommitVector,
+    silent: &[String],
+) -> Result<pb::ViewResponse, Failure> {
     let _timer = Timer::start(&attempt.cost.times.view);
     // Maximum number of labels to check per section. More would hardly exclude more sections.
     const LABELS_MAX: usize = 16;
@@ -49,6 +54,9 @@ pub(crate) async fn fetch(attempt: &Attempt, scope: &Scope, need: &CommitVector)
             .map(|(from, to)| pb::TimeRange { from_ns: from.0, to_ns: to.0 })
             .collect(),
         floor: attempt.storage.cluster.floor(&attempt.tenant),
+        missing_logs: attempt.storage.cluster.missing_logs(silent),
+        volumes_lost_at_once: attempt.storage.cluster.were_volumes_lost_at_once(),
+        creation_grace_ns: attempt.limits.creation_grace_period.as_nanos(),
     };
     let mut errors = Vec::new();
     let cluster = &attempt.storage.cluster;
@@ -71,6 +79,7 @@ pub(crate) async fn fetch(attempt: &Attempt, scope: &Scope, need: &CommitVector)
     };
     let view = hedged(calls, HEDGE_DELAY, |_, _| true, judge).await.ok_or_else(|| combined(errors))??;
     attempt.views.lock().add(&view);
+    attempt.add_omissions(&view.omissions, scope.range);
     Ok(view)
 }
 

@@ -61,8 +61,9 @@ pub(crate) async fn cache_validators(
     let snapshot = match Snapshot::open(attempt, scope, MemoryTimes).await {
         // This range is wider than that of the query, which may not need the lost rows.
         Err(Failure::LostRows(_)) => return Ok(UNCACHEABLE),
-        // The loss may yet turn out to have no copy, and its cure need not change the fingerprint.
-        Ok(snapshot) if snapshot.lacks_replica => return Ok(UNCACHEABLE),
+        // A lost replica may yet turn out to have no copy, and its cure need not change the fingerprint. Without the
+        // ingesters, nothing shows that their rows are unchanged.
+        Ok(_) if attempt.views.lock().is_unsettled => return Ok(UNCACHEABLE),
         Ok(snapshot) if snapshot.windows.is_abridged => return Ok(UNCACHEABLE),
         snapshot => snapshot?,
     };

@@ -117,6 +117,7 @@ impl GatewayApi for FakeGateway {
             filtered_days: Vec::from_iter(request.takes_filters.then(|| self.day())),
             sections,
             generation: 1,
+            omissions: Vec::new(),
             floor: 0,
             covers,
             deletions,

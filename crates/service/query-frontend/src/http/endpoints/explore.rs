@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use skald_logql::{Expr, LogExpr};
 
-use super::{Call, encode, parsed};
+use super::{Call, encode, encode_list, parsed};
 use crate::{
     dispatch::IndexStats,
     engine::Engine,
@@ -36,7 +36,8 @@ pub(super) async fn fields(
     let mut lines = RangeRequest { start_ns, end_ns, ..lines };
     let (expr, _) = resolve_log(engine, &call.request, &mut lines, expr).await?;
     let parameters = FieldsRequest { lines, limit, all };
-    let found = detect_fields(engine, &call.request, parameters, &expr, name).await?;
+    let mut found = detect_fields(engine, &call.request, parameters, &expr, name).await?;
+    found.warnings.extend(call.request.omissions.warnings());
     encode(engine, move || Ok(body(&found))).await
 }
 
@@ -44,7 +45,7 @@ pub(super) async fn patterns(engine: &Engine, call: &Call) -> Result<Bytes, Quer
     let mut range = RangeRequest::parse(&call.params, call.now_ns)?;
     let expr = lines_query(engine, call, &mut range.query).await?;
     let limits = &call.request.limits;
-    let patterns = match check::time_range(range.start_ns, range.end_ns, call.now_ns, limits)? {
+    let mut patterns = match check::time_range(range.start_ns, range.end_ns, call.now_ns, limits)? {
         Some((start_ns, end_ns)) => {
             let mut range = RangeRequest { start_ns, end_ns, ..range };
             let (expr, _) = resolve_log(engine, &call.request, &mut range, expr).await?;
@@ -52,6 +53,7 @@ pub(super) async fn patterns(engine: &Engine, call: &Call) -> Result<Bytes, Quer
         }
         None => Default::default(),
     };
+    patterns.warnings.extend(call.request.omissions.warnings());
     encode(engine, move || Ok(response::patterns_body(&patterns))).await
 }
 
@@ -63,7 +65,8 @@ pub(super) async fn contrast(engine: &Engine, call: &Call) -> Result<Bytes, Quer
         Some(mut text) => Some(lines_query(engine, call, &mut text).await?),
         None => None,
     };
-    let found = run_contrast(engine, &call.request, parameters, query, condition).await?;
+    let mut found = run_contrast(engine, &call.request, parameters, query, condition).await?;
+    found.warnings.extend(call.request.omissions.warnings());
     encode(engine, move || Ok(response::contrast_body(&found))).await
 }
 
@@ -77,7 +80,7 @@ pub(super) async fn volume(engine: &Engine, call: &Call, over_time: bool) -> Res
         }
         None => Default::default(),
     };
-    let stats = stats.shown_to(&call.request.scope, &[]);
+    let stats = call.shown(stats, &[]);
     encode(engine, move || Ok(response::volume_body(&series, &stats))).await
 }
 
@@ -95,7 +98,7 @@ pub(super) async fn labels(
         }
         None => Vec::new(),
     };
-    encode(engine, move || Ok(body(&texts.iter().map(String::as_str).collect()))).await
+    encode_list(engine, call, move || Ok(body(&texts.iter().map(String::as_str).collect()))).await
 }
 
 pub(super) async fn streams(
@@ -116,7 +119,7 @@ pub(super) async fn detected_labels(engine: &Engine, call: &Call) -> Result<Byte
         Some(parameters) => list_all_values(&engine.dispatcher, &call.request, &parameters).await?,
         None => Default::default(),
     };
-    encode(engine, move || Ok(response::detected_labels_body(&explore::detected_labels(&values)))).await
+    encode_list(engine, call, move || Ok(response::detected_labels_body(&explore::detected_labels(&values)))).await
 }
 
 /// Serves `index/stats`.
@@ -126,7 +129,7 @@ pub(super) async fn index_stats(engine: &Engine, call: &Call) -> Result<Bytes, Q
         Some(parameters) => count_index_stats(&engine.dispatcher, &call.request, &parameters).await?,
         None => IndexStats::default(),
     };
-    Ok(response::index_stats_body(stats).into())
+    Ok(response::with_warnings(response::index_stats_body(stats), &call.request.omissions.warnings()).into())
 }
 
 /// Validates a streams request and clamps its time range. Returns `None` if the whole range is too old.

@@ -50,7 +50,7 @@ pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, 
                 None => Default::default(),
             };
             inner.add_to(&mut stats);
-            let mut stats = stats.shown_to(&call.request.scope, &parts);
+            let mut stats = call.shown(stats, &parts);
             let direction = range.map_or(Direction::Backward, |r| r.direction);
             let (categorize, has_fields) = (call.categorize, takes_all_fields(&call.params)?);
             let write = move || {
@@ -84,7 +84,7 @@ pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, 
                 None => Default::default(),
             };
             inner.add_to(&mut stats);
-            let mut stats = stats.shown_to(&call.request.scope, &[]);
+            let mut stats = call.shown(stats, &[]);
             let write = move || {
                 add_explanation(explain_request, &expr, &mut stats)?;
                 Ok(response::matrix_body(&series, &stats))
@@ -132,7 +132,12 @@ pub(super) async fn export(engine: &Engine, call: Call) -> Result<ResponseBody, 
     let mut export =
         Export::start(engine.dispatcher.clone(), call.request, LinesQuery::new(range, expr), format).await?;
     // An error of the first page can still become the status.
-    first.extend(export.next_page().await?.unwrap_or_default());
+    while let Some(page) = export.next_page().await? {
+        first.extend(page);
+        if export.knows_omissions() {
+            break;
+        }
+    }
     Ok(ResponseBody::Export(first, Box::new(export)))
 }
 
@@ -168,7 +173,7 @@ pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, Query
     }
     let (series, scalar, mut stats) = result?;
     inner.add_to(&mut stats);
-    let mut stats = stats.shown_to(&call.request.scope, &[]);
+    let mut stats = call.shown(stats, &[]);
     let explain_request = call.explain_request();
     // The cost of an explanation depends on the query, not on the result.
     let bytes = if explain_request.is_some() { usize::MAX } else { series.iter().map(|s| s.labels.heap_bytes()).sum() };
@@ -198,7 +203,7 @@ pub(super) async fn legacy_query(engine: &Engine, call: &Call) -> Result<Bytes, 
         }
         None => Default::default(),
     };
-    let stats = stats.shown_to(&call.request.scope, &parts);
+    let stats = call.shown(stats, &parts);
     encode(engine, move || Ok(response::legacy_streams_body(&parts, range.direction, &stats))).await
 }
 

@@ -28,6 +28,7 @@ pub(crate) fn legacy_streams_body(parts: &[LogEntries], direction: Direction, st
     });
     out.extend_from_slice(b",\"stats\":");
     stats.write(&mut out);
+    super::write_warnings(&mut out, &stats.warnings);
     out.extend_from_slice(b"}\n");
     out
 }

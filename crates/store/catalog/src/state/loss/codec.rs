@@ -19,6 +19,9 @@ const OBJECT: u8 = 1;
 const GAP: u8 = 2;
 const WAL: u8 = 3;
 
+/// A bit in the optional byte of flags.
+const DISMISSED: u8 = 1;
+
 impl LossRecord {
     /// Key of the record's own object.
     pub fn key(&self) -> String {
@@ -49,6 +52,9 @@ impl LossRecord {
         varint::put_i64(&mut fields, self.found_at.0);
         varint::put_i64(&mut fields, self.changed_at.0);
         Extent::encode_all(&self.extents, &mut fields);
+        if self.is_dismissed {
+            fields.push(DISMISSED);
+        }
         varint::put_bytes(out, &fields);
     }
 
@@ -61,6 +67,7 @@ impl LossRecord {
             found_at: Timestamp(fields.i64()?),
             changed_at: Timestamp(fields.i64()?),
             extents: Extent::decode_all(&mut fields)?,
+            is_dismissed: fields.u8().is_some_and(|flags| flags & DISMISSED != 0),
         })
     }
 }

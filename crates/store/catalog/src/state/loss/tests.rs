@@ -26,6 +26,15 @@ fn the_stored_sample_is_read_and_written() {
 }
 
 #[test]
+fn the_stored_sample_of_a_dismissed_loss_is_read_and_written() {
+    let loss = LossRecord::of_missing_log(writer("x"), Timestamp(4), Timestamp(5));
+    let record = LossRecord { cause: "gone".into(), is_dismissed: true, ..loss };
+    let bytes = documented("dismissed loss");
+    assert_eq!(record.encode(), bytes);
+    assert_eq!(LossRecord::decode(&bytes), Ok(record));
+}
+
+#[test]
 fn all_subjects_and_states_are_read_back_from_a_root() {
     let wal = LossSubject::Wal { writer: writer("x"), part: "file 3".into() };
     let subjects = [LossSubject::Object("seg/0/x".into()), wal];
