@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use skald_page_tests::{Browser, Skald, client};
-use skald_testkit::cluster::workspace_root;
+use skald_testkit::cluster::{Binaries, workspace_root};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_first_file_lokis_data_and_a_short_period_are_explained() -> Result<()> {
@@ -50,18 +50,21 @@ async fn warnings_of_queries_show_above_the_result() -> Result<()> {
     server.push(&[("app", "a")], &[(0, "lost")]).await?;
     client().post(format!("{}/flush/tenant", server.url())).send().await?.error_for_status()?;
     server.kill().await?;
-    // The bucket is back at a state before the flush.
-    for prefix in ["log", "heads"] {
-        std::fs::remove_dir_all(bucket.path().join(prefix)).ok();
-    }
+    std::fs::remove_dir_all(bucket.path().join("objects/log"))?;
     server.restart().await?;
     server.push(&[("app", "a")], &[(0, "level=info kept")]).await?;
+    let config = bucket.path().join("skald.yaml");
+    std::fs::write(&config, format!("storage_config: {{filesystem: {{directory: {}}}}}", bucket.path().display()))?;
+    let mut repair = tokio::process::Command::new(Binaries::locate()?.all_in_one().with_file_name("skaldctl"));
+    let repaired = repair.args(["bucket", "repair", "--apply", "--config.file"]).arg(config).output().await?;
+    ensure!(repaired.status.success(), "{repaired:?}");
+    client().post(format!("{}/compactor/run", server.url())).send().await?.error_for_status()?;
 
     let browser = Browser::start(1280, 900).await?;
     browser.open(&server.url()).await?;
     browser.search(r#"{app="a"}"#).await?;
     browser.shows("#lines", "kept").await?;
-    browser.shows("#query-warnings", "Warning: the result may lack lines before").await?;
+    browser.shows("#query-warnings", "Warning: the result may lack lines").await?;
     browser.shows("#fields", "In the whole time range").await?;
     browser.search(r#"{app="a"} | fields != "x""#).await?;
     browser.shows("#query-warnings", "| fields").await?;

@@ -83,6 +83,12 @@ impl Rings {
         missing
     }
 
+    /// Returns the logs that would be missing if all remaining ingesters were lost too. A forgotten ingester is among
+    /// them until the others have flushed their replicas of its rows.
+    pub fn logs_at_risk(&self, config: &RingConfig) -> Vec<MissingLog> {
+        self.missing_logs(u64::MAX, config, |instance| instance.state != State::Left)
+    }
+
     /// Returns the number of volumes that were lost since `since_ms`, provided that replicas had time to flush between
     /// these losses. Returns `None` if too many were lost at once.
     pub fn volumes_lost_in_turn(&self, since_ms: u64, config: &RingConfig) -> Option<usize> {

@@ -12,6 +12,7 @@
 mod config;
 mod enrolment;
 mod registration;
+mod unlisted;
 
 pub use config::LifecyclerConfig;
 
@@ -71,10 +72,11 @@ impl Lifecycler {
         record.holds_nothing =
             config.starts_empty && previous.is_none_or(|previous| previous.holds_nothing || previous.has_departed());
         // The bucket may be down. An ingester that has taken writes is listed there until it has flushed all, or is forgotten.
-        let is_listed = match previous {
+        let seems_listed = match previous {
             Some(previous) => previous.state != State::Left && previous.registered_ms != 0 && !previous.holds_nothing,
             None => !config.starts_empty,
         };
+        let is_listed = seems_listed && !unlisted::is_set(&config).await;
         if let Some(previous) = previous {
             record.writer.clone_from(&previous.writer);
             (record.last_seq, record.earlier) = (previous.last_seq, previous.earlier.clone());
@@ -125,6 +127,9 @@ impl Lifecycler {
             holds_rows: AtomicBool::new(false),
         };
         if let Some(roster) = roster {
+            if !is_listed {
+                this.registration.note_unlisted().await;
+            }
             this.enrolment = Mutex::new(Some(Enrolment::start(this.registration.clone(), roster).await));
         }
         Ok(this)

@@ -78,7 +78,9 @@ export async function ask(path, parameters, signal) {
   const text = await answer.text().catch((error) => unanswered(error, signal));
   const body = text ? JSON.parse(text) : {};
   // Those are shown above every view. A view takes the remaining warnings to be about its own work, such as a sample.
-  if (body?.warnings) body.warnings = body.warnings.filter((/** @type {string} */ it) => !it.startsWith(MAY_LACK_LINES));
+  if (body?.warnings) {
+    body.warnings = body.warnings.filter((/** @type {string} */ it) => !it.startsWith(MAY_LACK_LINES));
+  }
   return body;
 }
 

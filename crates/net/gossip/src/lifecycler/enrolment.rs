@@ -5,6 +5,7 @@
 use super::registration::Registration;
 use crate::{Roster, roster::Entry};
 use skald_catalog::CatalogError;
+use skald_model::Writer;
 use skald_ring::{INGESTER_RING, Instance, State};
 use skald_runtime::restarting;
 use std::{sync::Arc, time::Duration};
@@ -68,6 +69,12 @@ impl Drop for Enrolment {
     }
 }
 
+/// Whether the records of all departed members are deleted.
+enum Cleanup {
+    Done,
+    Postponed,
+}
+
 #[derive(Clone)]
 struct Keeper {
     registration: Arc<Registration>,
@@ -90,10 +97,11 @@ impl Keeper {
                 }
                 is_failing = outcome.is_err();
                 if !is_failing {
-                    self.registration.note_listed();
+                    self.registration.note_listed().await;
                 }
                 written = outcome.is_ok().then_some(goal);
-                check_at = Instant::now() + self.roster.config.heartbeat_timeout * CHECK_AFTER_TIMEOUTS;
+                let timeouts = if matches!(outcome, Ok(Cleanup::Postponed)) { 1 } else { CHECK_AFTER_TIMEOUTS };
+                check_at = Instant::now() + self.roster.config.heartbeat_timeout * timeouts;
             }
             if !is_failing && let Some(stored) = stored.take() {
                 let _ = stored.send(());
@@ -143,7 +151,7 @@ impl Keeper {
     }
 
     /// Makes `wanted` the only record of this ingester, and removes those of departed members.
-    async fn write(&self, wanted: Option<&Instance>) -> Result<(), CatalogError> {
+    async fn write(&self, wanted: Option<&Instance>) -> Result<Cleanup, CatalogError> {
         let entries = self.roster.objects.load().await?;
         let own = self.registration.record.lock().clone();
         // The start could not see this if the bucket was down.
@@ -155,21 +163,39 @@ impl Keeper {
             None => None,
         };
         if self.is_displaced() {
-            return Ok(());
+            return Ok(Cleanup::Done);
         }
         if wanted.is_none() && self.registration.stop.is_cancelled() {
-            self.registration.listing.lock().is_listed = false;
+            self.registration.note_unlisted().await;
         }
         let departed = self.departed();
-        let mut outdated = Vec::new();
-        for Entry { key, record, .. } in entries {
+        let (mut outdated, mut of_departed) = (Vec::new(), Vec::new());
+        for Entry { key, record, writer } in entries {
             let is_own = record.id == own.id || (record.addr.is_empty() && record.writer == own.writer);
             let has_departed = departed.iter().any(|(id, stamp)| *id == record.id && *stamp > record.stamp);
-            if (is_own || has_departed) && kept.as_ref() != Some(&key) {
+            if is_own && kept.as_ref() != Some(&key) {
                 outdated.push(key);
+            } else if has_departed && !is_own {
+                of_departed.push((key, writer));
             }
         }
-        self.roster.objects.delete(&outdated).await
+        let needed = if of_departed.is_empty() { Vec::new() } else { self.logs_that_need_records().await };
+        let (postponed, settled): (Vec<_>, Vec<_>) = of_departed.into_iter().partition(|(_, log)| needed.contains(log));
+        outdated.extend(settled.into_iter().map(|(key, _)| key));
+        self.roster.objects.delete(&outdated).await?;
+        Ok(if postponed.is_empty() { Cleanup::Done } else { Cleanup::Postponed })
+    }
+
+    /// A cold start loses the tombstones of forgotten ingesters. So their records stay until their rows are safe on the
+    /// other replicas, or the catalog has the loss. Otherwise queries would omit those rows without a warning.
+    async fn logs_that_need_records(&self) -> Vec<Writer> {
+        let at_risk = self.registration.gossip.snapshot().logs_at_risk(&self.roster.config);
+        if at_risk.is_empty() {
+            return Vec::new();
+        }
+        // An unreadable catalog must not keep this ingester from taking writes.
+        let given_up = self.roster.objects.given_up().await.unwrap_or_default();
+        at_risk.into_iter().map(|log| log.writer).filter(|writer| !given_up.contains(writer)).collect()
     }
 
     /// True once the name, and with it the stored record, belongs to another process. Any heartbeat can reveal that.

@@ -3,7 +3,7 @@
 //! Two ingesters under one id each get a part of its writes, so both report lost rows. The older one takes the record
 //! back at once, and the younger one gives up when it has seen that repeatedly.
 
-use super::LifecyclerConfig;
+use super::{LifecyclerConfig, unlisted};
 use crate::Gossip;
 use parking_lot::Mutex;
 use skald_ring::{AutoForget, Instance, LostLog, Rival, State, auto_forget};
@@ -62,12 +62,23 @@ impl Registration {
     }
 
     /// Notes that the bucket has the record, and activates an instance that waits for that.
-    pub(super) fn note_listed(&self) {
-        let mut listing = self.listing.lock();
-        listing.is_listed = true;
-        if std::mem::take(&mut listing.is_waiting) {
-            self.activate();
+    pub(super) async fn note_listed(&self) {
+        let was_listed = {
+            let mut listing = self.listing.lock();
+            if std::mem::take(&mut listing.is_waiting) {
+                self.activate();
+            }
+            std::mem::replace(&mut listing.is_listed, true)
+        };
+        if !was_listed {
+            unlisted::set(&self.config, false).await;
         }
+    }
+
+    /// Notes that the bucket lacks the record, or is about to.
+    pub(super) async fn note_unlisted(&self) {
+        self.listing.lock().is_listed = false;
+        unlisted::set(&self.config, true).await;
     }
 
     /// Changes and publishes the record. Holding the lock keeps the changes in order.

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_blob::BlobError;
-use skald_catalog::{Catalog, CatalogError, is_seal, keys};
+use skald_catalog::{Catalog, CatalogError, LossState, is_seal, keys};
 use skald_model::Writer;
 use skald_ring::{INGESTER_RING, Instance};
 
@@ -36,6 +36,8 @@ pub(crate) trait Objects: Send + Sync {
     async fn delete(&self, keys: &[String]) -> Result<(), CatalogError>;
     /// True if the log of `writer` ends in a SEAL.
     async fn is_sealed(&self, writer: &Writer) -> Result<bool, CatalogError>;
+    /// Returns the logs whose unflushed rows the catalog has given up.
+    async fn given_up(&self) -> Result<Vec<Writer>, CatalogError>;
 }
 
 pub(super) struct BucketObjects {
@@ -112,5 +114,11 @@ impl Objects for BucketObjects {
             Err(BlobError::NotServed { .. }) => self.catalog.has_size_of_seal(&last.key).await,
             bytes => Ok(is_seal(&bytes?)),
         }
+    }
+
+    async fn given_up(&self) -> Result<Vec<Writer>, CatalogError> {
+        let mut losses = self.catalog.newest_root().await?.map(|root| root.losses).unwrap_or_default();
+        losses.retain(|loss| loss.subject.is_missing_log() && loss.state == LossState::GivenUp);
+        Ok(losses.iter().filter_map(|loss| loss.subject.writer()).collect())
     }
 }

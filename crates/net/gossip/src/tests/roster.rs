@@ -3,10 +3,10 @@
 use crate::{Gossip, Lifecycler, LifecyclerConfig, Roster};
 use skald_blob::{BlobError, BlobStore, FaultStore, MemoryStore};
 use skald_catalog::{
-    Catalog, SHARD_ZERO,
+    Catalog, CommitId, LossRecord, SHARD_ZERO,
     keys::{ROSTER_PREFIX, log_key},
 };
-use skald_model::{LogPosition, Writer};
+use skald_model::{LogPosition, Timestamp, Writer};
 use skald_ring::{ClusterTag, INGESTER_RING, Incarnation, RingConfig, RingView, State};
 use skald_runtime::Clock;
 use std::{sync::Arc, time::Duration};
@@ -82,12 +82,11 @@ impl Cluster {
 #[tokio::test(start_paused = true)]
 async fn a_cold_start_misses_exactly_those_that_may_hold_rows() {
     let cluster = Cluster::new(3).await;
-    for id in ["crashed", "returns", "renamed", "sealed", "forgotten"] {
+    for id in ["crashed", "returns", "renamed", "sealed"] {
         cluster.start(id, id).await;
     }
     let seal = LogPosition { writer: Writer::new("sealed").unwrap(), seq: 1 };
     Catalog::new(cluster.store.clone(), SHARD_ZERO).seal_log(&seal).await.unwrap();
-    cluster.gossip.forget(INGESTER_RING, "forgotten");
     cluster.start("flushed", "flushed").await.leave(0).await;
     let unflushed = cluster.start("unflushed", "unflushed").await;
     unflushed.stay_registered_on_leave();
@@ -97,9 +96,38 @@ async fn a_cold_start_misses_exactly_those_that_may_hold_rows() {
     let _running = [cluster.start("returns", "returns").await, cluster.start("new-name", "renamed").await];
     assert_eq!(cluster.missing(), ["crashed", "unflushed"]);
     assert!(!cluster.view().has_lost_rows("returns"));
-    cluster.gossip.forget(INGESTER_RING, "crashed");
-    assert_eq!(cluster.cold_start().await.missing(), ["new-name", "returns", "unflushed"]);
-    assert_eq!(cluster.keys().await.len(), 4, "one for each of them, and that of the sealed log");
+    assert_eq!(cluster.cold_start().await.missing(), ["crashed", "new-name", "returns", "unflushed"]);
+    assert_eq!(cluster.keys().await.len(), 5, "one for each of them, and one for the sealed log");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_forgotten_ingester_keeps_its_record_until_its_rows_are_flushed_or_given_up() {
+    for forgotten in [&["a"][..], &["a", "b"]] {
+        let cluster = Cluster::new(3).await;
+        let (running, timeout) = (cluster.start("c", "c").await, cluster.config.heartbeat_timeout);
+        for id in forgotten {
+            cluster.start(id, id).await;
+        }
+        sleep(HEARTBEATS).await;
+        for id in forgotten {
+            assert!(cluster.gossip.forget(INGESTER_RING, id));
+        }
+        sleep(2 * timeout).await;
+        assert_eq!(cluster.cold_start().await.missing(), [forgotten, &["c"]].concat());
+
+        running.set_flushed(cluster.gossip.now_ms());
+        sleep(2 * timeout).await;
+        if forgotten.len() > 1 {
+            assert_eq!(cluster.cold_start().await.missing(), ["a", "b", "c"], "only a and b had some rows");
+            let (catalog, now) = (Catalog::new(cluster.store.clone(), SHARD_ZERO), Timestamp(cluster.clock.now_ns()));
+            for (number, id) in forgotten.iter().enumerate() {
+                let loss = LossRecord::of_missing_log(Writer::new(id).unwrap(), now, now);
+                catalog.report_loss(&loss, CommitId(number as u128)).await.unwrap();
+            }
+            sleep(2 * timeout).await;
+        }
+        assert_eq!(cluster.cold_start().await.missing(), ["c"]);
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -231,10 +259,12 @@ async fn only_an_ingester_without_a_record_waits_for_the_bucket() {
         ("stopped in the outage", true, true),
         ("forgotten", false, false),
         ("before a cold start", false, true),
+        ("stopped before a cold start", false, false),
     ] {
-        let mut cluster = Cluster::new(3).await;
+        let (mut cluster, volume) = (Cluster::new(3).await, tempfile::tempdir().unwrap());
         let config = |cluster: &Cluster| LifecyclerConfig {
             starts_empty,
+            tokens_file: Some(volume.path().join("tokens")),
             unregister_on_shutdown: false,
             ..cluster.member("a", "a")
         };
@@ -243,13 +273,13 @@ async fn only_an_ingester_without_a_record_waits_for_the_bucket() {
             earlier.activate();
             cluster.store.reject_next(if last_run == "stopped in the outage" { u64::MAX } else { 0 });
             match last_run {
-                "stopped" | "stopped in the outage" => earlier.leave(0).await,
+                "stopped" | "stopped in the outage" | "stopped before a cold start" => earlier.leave(0).await,
                 "forgotten" => assert!(cluster.gossip.forget(INGESTER_RING, "a")),
                 _ => {}
             }
         }
         cluster.store.reject_next(u64::MAX);
-        if last_run == "before a cold start" {
+        if last_run.ends_with("before a cold start") {
             cluster = cluster.cold_start().await;
         }
         // A restart of an ingester that waits changes nothing.

@@ -16,6 +16,9 @@ use crate::{error::CompactError, neighbours::Neighbours, summary::FoldSummary};
 const SETTLED_AGE: Duration = Duration::from_secs(24 * 3600);
 const SETTLED_MAX: usize = 100;
 
+/// Time by which a lost row may have been ahead of the clock. It far exceeds the default `creation_grace_period`.
+const AHEAD_MAX_NS: i64 = 24 * 3600 * 1_000_000_000;
+
 /// Reviews loss records.
 #[derive(Default)]
 pub(crate) struct ReviewJob {
@@ -188,10 +191,19 @@ fn has_expired(loss: &LossRecord, context: &Context) -> bool {
 
 fn is_past_retention(loss: &LossRecord, context: &Context) -> bool {
     let rules = context.rules();
-    loss.extents.iter().all(|Extent { tenant, through, .. }| {
-        tenant.as_ref().is_some_and(|tenant| {
-            *through < rules.retention(tenant).longest().since(context.bucket_time).max(rules.cutoff(tenant))
-        })
+    let has_passed = |tenant, through| {
+        through < rules.retention(tenant).longest().since(context.bucket_time).max(rules.cutoff(tenant))
+    };
+    let content = context.state.content();
+    loss.extents.iter().all(|Extent { tenant, through, .. }| match tenant {
+        Some(tenant) => has_passed(tenant, *through),
+        // Rows of any tenant may be lost. They arrived before the loss was found, so their times are not much later.
+        None if loss.warns() => {
+            let through = loss.found_at.saturating_add(AHEAD_MAX_NS).min(*through);
+            let mut entries = content.entries().peekable();
+            entries.peek().is_some() && entries.all(|entry| has_passed(entry.tenant(), through))
+        }
+        None => false,
     })
 }
 

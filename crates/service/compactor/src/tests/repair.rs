@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use skald_blob::BlobStore;
 use skald_catalog::{Action, CatalogError, CommitId, Extent, GRACE, LossRecord, LossState, LossSubject, Step};
-use skald_model::{TenantId, Timestamp};
+use skald_limits::Period;
+use skald_model::{TenantId, Timestamp, Writer};
 
 use super::{
     cluster::{FORMATS, NOW_MS},
     deletion::delete_api,
     site::{HARMS, Harm, ROOT_COPY, Site},
+    sizes::{days_ago, four_days},
 };
 
 fn rows_given_up(steps: &[Step]) -> Option<u64> {
@@ -200,4 +202,21 @@ async fn given_up_losses_stay_in_the_root_until_they_are_dismissed() {
     site.round().await;
     assert_eq!(site.cluster.content().await.root().losses.len(), 1, "the merged one is not a day old");
     assert_eq!(site.verify().await.history.iter().filter(|loss| loss.is_dismissed).count(), 100);
+}
+
+#[tokio::test]
+async fn a_loss_of_unknown_tenants_ends_when_retention_has_passed() {
+    let (site, _) = four_days().await;
+    let found_at = Timestamp(days_ago(40));
+    let loss = LossRecord::of_missing_log(Writer::new("gone").unwrap(), found_at, found_at);
+    site.cluster.catalog.report_loss(&loss, CommitId(1)).await.unwrap();
+    for (retention_days, losses) in [(0, 1), (40, 1), (38, 0)] {
+        site.cluster.limits.lock().retention_period = Period::days(retention_days);
+        let compactor = site.cluster.compactor();
+        // The first round reads the bucket's time.
+        for _ in 0..2 {
+            compactor.run_now().await.unwrap();
+        }
+        assert_eq!(site.cluster.content().await.root().losses.len(), losses, "{retention_days}");
+    }
 }

@@ -15,7 +15,7 @@ pub(crate) async fn dismiss(session: &Session, args: &DismissArgs) -> anyhow::Re
     let mut losses = catalog.newest_root().await?.map(|root| root.losses).unwrap_or_default();
     losses.retain(|loss| loss.state == LossState::GivenUp && !loss.is_dismissed);
     if losses.is_empty() {
-        return print("there is nothing to dismiss\n");
+        return print("there is nothing to dismiss. A new loss shows here after the compactor's next round\n");
     }
     let list: String = losses.iter().map(|loss| loss_lines(loss, session)).collect();
     let count = counted(losses.len() as u64, "loss record");
