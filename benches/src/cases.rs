@@ -19,7 +19,7 @@ use serde_json::json;
 use skald_logql::{parse_matchers_allow_empty, syntax::duration};
 use skald_worked_cases::{Case, Command, Row, Shown};
 
-use crate::query::escape;
+use crate::url::escape;
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -27,7 +27,7 @@ pub(crate) struct Options {
     #[arg(long, default_value = "http://127.0.0.1:3100")]
     url: String,
     /// Folder of the cases.
-    #[arg(long, default_value = "crates/core/logql/tests/cases")]
+    #[arg(long, default_value = "crates/core/logql-engine/tests/cases")]
     folder: PathBuf,
     /// Ask only cases whose file, title or command contains this.
     #[arg(long)]

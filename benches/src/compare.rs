@@ -89,7 +89,7 @@ pub(crate) fn summary(groups: &str, total: &str, counts: &BTreeMap<&str, (usize,
 
 async fn execute(http: &reqwest::Client, url: &str, case: &Case) -> Response {
     let form: Vec<String> =
-        case.parameters.iter().map(|(name, value)| format!("{name}={}", crate::query::escape(value))).collect();
+        case.parameters.iter().map(|(name, value)| format!("{name}={}", crate::url::escape(value))).collect();
     let mut request = http.get(format!("{url}{}?{}", case.path, form.join("&")));
     if case.kind == queries::CATEGORIZED {
         request = request.header("x-loki-response-encoding-flags", "categorize-labels");

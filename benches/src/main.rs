@@ -2,7 +2,6 @@
 //!
 //! - `load` pushes generated logs and reports MB of lines per second and per CPU-second, resident memory, bytes stored
 //!   per raw byte and objects written.
-//! - `query` runs a set of queries over that data and reports latencies.
 //! - `mix`, `dashboards`, `recent`, `pods` and `logs` measure Skald, Loki and VictoriaLogs side by side.
 //! - `live` starts clusters of several builds, and measures them under pushes, a dashboard and rules at once.
 //! - `compare` shows where the responses of two servers differ.
@@ -25,11 +24,11 @@ mod load;
 mod peers;
 mod process;
 mod push;
-mod query;
 mod senders;
 mod server;
 mod storage;
 mod table;
+mod url;
 
 use std::process::ExitCode;
 
@@ -68,8 +67,6 @@ enum Command {
     Live(live::Options),
     /// Generate the sections of a tenant with 1 TB a day, and measure queries without and with summaries.
     LargeTenant(large_tenant::Options),
-    /// Run queries over loaded data and report latencies.
-    Query(query::Options),
     /// Start a server, push from many senders in four protocols at once, and check errors, lines and memory.
     Senders(senders::Options),
     /// Start an object store and a server, and compare the storage engine's figures with their limits.
@@ -93,7 +90,6 @@ async fn main() -> ExitCode {
         Command::Logs(options) => peers::logs(options).await,
         Command::Live(options) => live::run(options).await,
         Command::LargeTenant(options) => large_tenant::run(options).await,
-        Command::Query(options) => query::run(options).await,
         Command::Senders(options) => senders::run(options).await,
         Command::Storage(options) => storage::run(options).await,
     };

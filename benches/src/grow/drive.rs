@@ -7,7 +7,7 @@ use futures::future::try_join_all;
 use skald_testkit::{Client, Line};
 
 use super::workload::Workload;
-use crate::{push, query::escape};
+use crate::{push, url::escape};
 
 /// Tenant of single-tenant workloads.
 const TENANT: &str = "fake";

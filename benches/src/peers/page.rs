@@ -15,8 +15,8 @@ use super::{
     suite::{Check, Form},
 };
 use crate::{
-    query::escape,
     table::{self, number},
+    url::escape,
 };
 
 /// Seconds between the bars of a chart.

@@ -16,7 +16,7 @@ use super::{
     meter::Meter,
     suite::{Form, Text},
 };
-use crate::{load::Pusher, query::escape};
+use crate::{load::Pusher, url::escape};
 
 /// Longest wait for a response, and for the end of background work.
 const TIMEOUT: Duration = Duration::from_secs(600);

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-use crate::query::escape;
+use crate::url::escape;
 
 /// Number of runs of a query, of which the fastest counts. The first runs warm the caches.
 const RUNS: usize = 7;

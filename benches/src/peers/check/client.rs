@@ -8,7 +8,7 @@ use serde_json::Value;
 use skald_compare::{Difference, Query, Response};
 use skald_http_formats::NO_OPTIMIZATIONS;
 
-use crate::{load::Pusher, peers::address::Address, push::Body, query::escape};
+use crate::{load::Pusher, peers::address::Address, push::Body, url::escape};
 
 const TIMEOUT: Duration = Duration::from_secs(600);
 const MISSED_COLUMNS: &str = "skald_querier_missed_columns_total";
