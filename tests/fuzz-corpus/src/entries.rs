@@ -1,6 +1,7 @@
 //! Log query results in the wire format between queriers and frontends.
 
-use skald_logql::{LogEntries, LogEntry, LogEvaluator, LogParams, parse_log_selector};
+use skald_logql::parse_log_selector;
+use skald_logql_engine::{LogEntries, LogEntry, LogEvaluator, LogParams};
 use skald_model::{Direction, Timestamp};
 
 /// Decodes the input, visits every entry, and checks that the entries survive a round trip.

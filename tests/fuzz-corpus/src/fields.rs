@@ -1,8 +1,9 @@
 //! Checks that lines stored as field columns and as text give the same lines and query results.
 
 use bytes::Bytes;
-use skald_logql::{FieldQuery, LineConditions, MetricEvaluator, MetricParams};
-use skald_model::{CommitVector, Labels, Rows, RowsBuilder, SegmentFormat, TenantId, Timestamp};
+use skald_logql::LineConditions;
+use skald_logql_engine::{FieldQuery, MetricEvaluator, MetricParams};
+use skald_model::{CommitVector, Labels, Rows, RowsBuilder, TenantId, Timestamp};
 use skald_segment::{
     Columns, Directory, Grouped, Groups, Level, Located, ObjectWriter, PageRead, PageReader, Precision, SectionIndex,
     SectionKey, WriterOptions, plan_read,
@@ -13,12 +14,10 @@ const LINES_MAX: usize = 400;
 /// Repetitions of each line, because rare line shapes are not stored as columns.
 const COPIES: usize = 8;
 
-/// Writes the lines of the input to a folded object of each format, reads them back, and queries them.
+/// Writes the lines of the input to a folded object, reads them back, and queries them.
 pub fn fields(data: &[u8]) {
     let rows = rows_of(data);
-    for format in [SegmentFormat::V1, SegmentFormat::V2] {
-        check(&rows, &write(&rows, WriterOptions { format, fields: true, ..WriterOptions::default() }));
-    }
+    check(&rows, &write(&rows, WriterOptions { fields: true, ..WriterOptions::default() }));
 }
 
 /// Returns several copies of the lines of `data`.

@@ -6,9 +6,10 @@
 use std::collections::BTreeMap;
 
 use skald_logql::{
-    LogEntries, LogEntry, LogEvaluator, LogExpr, LogParams, MatchOp, Matcher, MetricEvaluator, MetricParams, parse,
+    LogExpr, MatchOp, Matcher, parse,
     syntax::ast::{LabelFormat, LabelFormatSource, Search, Stage},
 };
+use skald_logql_engine::{LogEntries, LogEntry, LogEvaluator, LogParams, MetricEvaluator, MetricParams};
 use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
 use skald_template::{AlertTemplate, Environment, Missing, QueryResults, RenderError, Sample};
 

@@ -2,9 +2,8 @@
 
 use std::sync::LazyLock;
 
-use skald_logql::{
-    Expr, LogEvaluator, LogParams, MetricEvaluator, MetricParams, Pipeline, parse, parse_matchers_allow_empty, pretty,
-};
+use skald_logql::{Expr, Pipeline, parse, parse_matchers_allow_empty, pretty};
+use skald_logql_engine::{LogEvaluator, LogParams, MetricEvaluator, MetricParams};
 use skald_model::{Direction, Rows, Timestamp};
 
 /// The sample rows. Cached, because building them takes longer than parsing a query.

@@ -213,7 +213,12 @@ fn objects(format: SegmentFormat) -> Vec<Vec<u8>> {
     let directory = directory(&out[3].clone().into());
     out.push(directory.encode());
     out.push(directory.sections[0].encode());
-    out.push(columnar(format, TextFilters::None));
+    if format == SegmentFormat::V1 {
+        // Nothing writes the columns of this format any more.
+        out.push(include_bytes!("../../../crates/core/segment/tests/samples/format-1-uncompressed.seg").to_vec());
+    } else {
+        out.push(columnar(format, TextFilters::None));
+    }
     out.push(columnar(format, TextFilters::Full));
     // Sketches with one example: of one hash, and with a HyperLogLog of 514 bytes that has one escaped register.
     out.push([&b"\x01\x037ms\x01"[..], &[7; 8]].concat());
@@ -221,7 +226,7 @@ fn objects(format: SegmentFormat) -> Vec<Vec<u8>> {
     out
 }
 
-/// An object that stores its lines as field columns. With filters, its rows have trace ids as metadata.
+/// An object of structured lines, which format 2 stores as columns. With filters, its rows have trace ids as metadata.
 fn columnar(format: SegmentFormat, text_filters: TextFilters) -> Vec<u8> {
     let options = WriterOptions { format, codec: Codec::None, fields: true, text_filters, ..WriterOptions::default() };
     let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();

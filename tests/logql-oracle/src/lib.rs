@@ -1,6 +1,6 @@
 //! The test oracle of LogQL: generated queries and rows, and a reference implementation that gives their answers.
 //!
-//! The tests of `skald-logql` use it on rows and single pages, those of the querier on whole tasks, and `skald-bench logs
+//! The tests of `skald-logql-engine` use it on rows and single pages, those of the querier on whole tasks, and `skald-bench logs
 //! --check` on a real server.
 //!
 //! - [`generate`]: rows, and queries that take their names and values from any rows.

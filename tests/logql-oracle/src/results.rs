@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use skald_logql::{LogEntries, LogEntry};
+use skald_logql_engine::{LogEntries, LogEntry};
+use skald_model::Rows;
 
 use crate::{
     raw_bytes,
-    reference::{Line, Map, Point},
+    reference::{Line, Map, Point, Row},
 };
 
 /// Converts the labels of a line or a series.
@@ -16,6 +17,21 @@ pub fn map<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>) -> Map {
         if name == "__error_details__" { "*".to_owned() } else { value.to_owned() }
     };
     labels.map(|(n, v)| (n.to_owned(), value(n, v))).collect()
+}
+
+/// Converts stored rows.
+pub fn rows(rows: &Rows) -> Vec<Row> {
+    let mut list = Vec::new();
+    for (labels, range) in rows.streams() {
+        list.extend(range.map(|at| Row {
+            stream: map(labels.iter()),
+            time: rows.timestamps[at],
+            arrival: rows.arrivals[at],
+            line: raw_bytes::from_bytes(rows.lines.get(at)),
+            metadata: rows.metadata.row(at).map(|(key, it)| (key.to_owned(), raw_bytes::from_bytes(it))).collect(),
+        }));
+    }
+    list
 }
 
 /// Converts the result of a log query.

@@ -90,7 +90,7 @@ pub(crate) async fn segment_format(
     match cursor.refresh().await {
         Ok(content) => Ok(catalog.latest_format(content).await?),
         // A repair also works on a lost catalog, and the other commands report the error when they need the catalog.
-        Err(_) => Ok(SegmentFormat::V1),
+        Err(_) => Ok(SegmentFormat::V2),
     }
 }
 

@@ -23,11 +23,11 @@ pub use clock::reads_clock;
 pub use condition::LineConditions;
 pub(crate) use condition::{Hint, hints};
 pub use grouped::grouped_labels;
-pub(crate) use line_filters::{stored_filters, with_filters_first};
-pub(crate) use pushdown::{Pushdown, with_sums_under_counts};
+pub use line_filters::{stored_filters, with_filters_first};
+pub use pushdown::{Pushdown, with_sums_under_counts};
 pub use simplify::filters_of;
-pub(crate) use simplify::simplified;
-pub(crate) use values::value_prefixes;
+pub use simplify::simplified;
+pub use values::value_prefixes;
 pub use values::{only_values, required_numbers, required_values};
 
 #[cfg(test)]

@@ -134,7 +134,7 @@ impl Drop for Reservation {
 
 /// The bytes charged by one part of an evaluator. They are released on drop.
 #[derive(Debug)]
-pub(crate) struct Account {
+pub struct Account {
     budget: Budget,
     charged: usize,
     /// The sum of small amounts that are not charged yet.
@@ -142,7 +142,7 @@ pub(crate) struct Account {
 }
 
 impl Account {
-    pub(crate) fn new(budget: Budget) -> Self {
+    pub fn new(budget: Budget) -> Self {
         Self { budget, charged: 0, pending: 0 }
     }
 
@@ -151,7 +151,7 @@ impl Account {
     /// # Errors
     /// The budget is exceeded.
     #[inline]
-    pub(crate) fn add(&mut self, bytes: usize) -> Result<(), QueryError> {
+    pub fn add(&mut self, bytes: usize) -> Result<(), QueryError> {
         if bytes == 0 {
             return Ok(());
         }
@@ -164,7 +164,7 @@ impl Account {
     /// # Errors
     /// The budget is exceeded.
     #[inline]
-    pub(crate) fn add_small(&mut self, bytes: usize) -> Result<(), QueryError> {
+    pub fn add_small(&mut self, bytes: usize) -> Result<(), QueryError> {
         const PENDING_BYTES_MAX: usize = 4096;
         self.pending += bytes;
         if self.pending < PENDING_BYTES_MAX {
@@ -175,12 +175,12 @@ impl Account {
     }
 
     /// Releases `bytes` that were added earlier.
-    pub(crate) fn sub(&mut self, bytes: usize) {
+    pub fn sub(&mut self, bytes: usize) {
         self.charged -= bytes;
         self.budget.release(bytes);
     }
 
-    pub(crate) fn budget(&self) -> &Budget {
+    pub fn budget(&self) -> &Budget {
         &self.budget
     }
 }

@@ -57,7 +57,7 @@ pub fn selects(wanted: &str, name: &str) -> bool {
 }
 
 /// Returns the rest of `wanted`, if its start [`selects`] the field `name`.
-pub(crate) fn after<'w>(wanted: &'w str, name: &str) -> Option<&'w str> {
+pub fn after<'w>(wanted: &'w str, name: &str) -> Option<&'w str> {
     if wanted.is_ascii() { wanted.strip_prefix(&*label(name)) } else { wanted.strip_prefix(name) }
 }
 

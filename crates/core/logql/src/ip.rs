@@ -5,13 +5,13 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use skald_go_compat::literal::quote;
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct IpMatcher {
+pub struct IpMatcher {
     low: IpAddr,
     high: IpAddr,
 }
 
 impl IpMatcher {
-    pub(crate) fn compile(pattern: &str) -> Result<Self, String> {
+    pub fn compile(pattern: &str) -> Result<Self, String> {
         let error = || format!("ip: invalid pattern: {}", quote(pattern));
         if let Some((address, bits)) = pattern.split_once('/') {
             let address: IpAddr = address.trim().parse().map_err(|_| error())?;
@@ -30,12 +30,12 @@ impl IpMatcher {
 
     /// Returns whether `address` matches.
     #[inline]
-    pub(crate) fn holds(&self, address: IpAddr) -> bool {
+    pub fn holds(&self, address: IpAddr) -> bool {
         address.is_ipv4() == self.low.is_ipv4() && self.low <= address && address <= self.high
     }
 
     /// Returns a text that every matching address has: the first numbers of IPv4, or else a separator.
-    pub(crate) fn literal(&self) -> String {
+    pub fn literal(&self) -> String {
         let (IpAddr::V4(low), IpAddr::V4(high)) = (self.low, self.high) else { return ":".to_owned() };
         if low == high {
             return low.to_string();
@@ -47,7 +47,7 @@ impl IpMatcher {
 
     /// Returns whether `byte` belongs to a word that may be an address.
     #[inline]
-    pub(crate) fn is_in_word(&self, byte: u8) -> bool {
+    pub fn is_in_word(&self, byte: u8) -> bool {
         byte.is_ascii_digit() || byte == b'.' || self.low.is_ipv6() && (byte.is_ascii_hexdigit() || byte == b':')
     }
 

@@ -86,7 +86,7 @@ pub fn origins(label: &str) -> impl Iterator<Item = &str> {
 
 /// Returns the names that can affect the value of `label`: its [`origins`], and the metadata that can cause a parsed
 /// label to be renamed to it.
-pub(crate) fn influences(label: &str) -> impl Iterator<Item = &str> {
+pub fn influences(label: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(label), |name| original(name)).take(1 + RENAMINGS_MAX)
 }
 
@@ -96,16 +96,13 @@ pub(crate) fn renamings(name: &str) -> impl Iterator<Item = String> {
 }
 
 /// Returns whether a row can have `label` although no stream label, metadata key or key in its line has that name.
-pub(crate) fn may_be_generated(label: &str) -> bool {
+pub fn may_be_generated(label: &str) -> bool {
     is_reserved(label) || original(label).is_some()
 }
 
 #[cfg(test)]
 mod tests {
-    use skald_model::{Direction, Labels, RowsBuilder, Timestamp};
-
     use super::*;
-    use crate::{LogEvaluator, LogParams, parse_log_selector};
 
     #[test]
     fn keys_become_names() {
@@ -114,63 +111,6 @@ mod tests {
             assert_eq!(sanitize(key), name, "{key:?}");
             assert_eq!(is_sanitized(key.as_bytes()), key == name, "{key:?}");
             assert!(may_sanitize_to(key.as_bytes(), name) && !may_sanitize_to(key.as_bytes(), "b_a"), "{key:?}");
-        }
-    }
-
-    /// Runs `logfmt` on a row with the stream label `a`, one metadata key and one key in its line. Returns the name
-    /// of the parsed label.
-    fn parsed_name(metadata: &str, key: &str) -> String {
-        let mut rows = RowsBuilder::new();
-        let line = format!("{key}=parsed");
-        rows.push(
-            &Labels::from_pairs([("a", "stream")]),
-            Timestamp(1),
-            0,
-            line.as_bytes(),
-            [(metadata, &b"metadata"[..])],
-        );
-        let query = parse_log_selector(r#"{a="stream"} | logfmt"#).unwrap();
-        let params = LogParams {
-            start: Timestamp(0),
-            end: Timestamp::MAX,
-            direction: Direction::Forward,
-            limit: 1,
-            interval_ns: 0,
-        };
-        let mut evaluator = LogEvaluator::new(&query, params).unwrap();
-        evaluator.push(&rows.finish()).unwrap();
-        let entries = evaluator.finish();
-        let entry = entries.iter().next().unwrap();
-        entry.parsed().next().unwrap().0.to_owned()
-    }
-
-    #[test]
-    fn the_backward_rules_cover_every_renaming_by_a_pipeline() {
-        assert_eq!(parsed_name("a", "a_extracted"), "a_extracted_extracted");
-        let names = [
-            "a",
-            "a_extracted",
-            "a_extracted_extracted",
-            "b",
-            "b_extracted",
-            ERROR_NAME,
-            ERROR_DETAILS_NAME,
-            "__error___extracted",
-            "__error",
-        ];
-        for key in names {
-            for metadata in names {
-                let label = parsed_name(metadata, key);
-                let case = format!("{key} became {label} beside the metadata {metadata}");
-                assert!(origins(&label).any(|name| name == key), "{case}");
-                assert_eq!(stem(&label), stem(key), "{case}");
-                if label != parsed_name("other", key) {
-                    assert!(influences(&label).any(|name| name == metadata), "{case}");
-                }
-                if label != key {
-                    assert!(key == "a" || key == metadata || may_be_generated(key), "{case}");
-                }
-            }
         }
     }
 }

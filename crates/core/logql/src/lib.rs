@@ -1,4 +1,4 @@
-//! LogQL: syntax, planning and vectorised evaluation.
+//! LogQL: the syntax, and the stages of a pipeline.
 //!
 //! This crate is a boundary. It works on rows in columns ([`skald_model::Rows`]) and knows nothing of storage, the
 //! network or clocks. Its layers, from the bottom, each use only those before them:
@@ -16,11 +16,10 @@
 //!    [`inner`] replaces inner queries with their values. [`nameable()`] lets a query test any label or field.
 //!    [`rollout`] knows the queries that earlier releases must not run.
 //! 6. `analysis`: facts about a query that storage can prune with, such as [`LineConditions`].
-//! 7. [`Pipeline`]: runs the stages over a batch of rows. [`FieldPlan`] and [`FieldQuery`] find the fields that a query
-//!    reads from lines stored as columns.
-//! 8. [`eval`]: [`LogEvaluator`] produces [`LogEntries`], and [`MetricEvaluator`] produces a [`MetricResult`] with the
-//!    operators in `metric`. Both charge their memory to a [`Budget`], and can run without [`Optimizations`].
-//! 9. [`plan`]: distributes a query over shards of its streams, and explains it.
+//! 7. [`Pipeline`]: runs the stages over a batch of rows.
+//!
+//! The crate `skald-logql-engine` evaluates whole queries. The modules that are hidden from this documentation are public
+//! only for that crate.
 //!
 //! Terms of Skald's additions to LogQL:
 //!
@@ -31,51 +30,46 @@
 //!
 //! [`ParseError`] and [`QueryError`] use Loki's messages, because clients match on them.
 
-mod analysis;
+#[doc(hidden)]
+pub mod analysis;
 pub mod anchoring;
-mod budget;
+#[doc(hidden)]
+pub mod budget;
 pub mod demoted;
-mod entries;
 mod error;
-pub mod eval;
 pub mod field_names;
-mod fields;
 pub mod inner;
-mod ip;
+#[doc(hidden)]
+pub mod ip;
 pub mod label_names;
 mod line_regex;
 mod line_test;
 mod matcher;
-mod metric;
 mod nameable;
 mod number;
 mod optimizations;
 mod parse;
-mod pipeline;
+#[doc(hidden)]
+pub mod pipeline;
 mod plain;
 mod plain_texts;
-pub mod plan;
 mod regex_size;
-mod required;
+#[doc(hidden)]
+pub mod required;
 pub mod rollout;
-mod row;
-mod stage;
+#[doc(hidden)]
+pub mod row;
+#[doc(hidden)]
+pub mod stage;
 pub mod syntax;
 
 pub use analysis::{
     LineConditions, filters_of, grouped_labels, only_values, reads_clock, required_numbers, required_values,
 };
 pub use budget::{Budget, Reservation};
-pub use entries::{LogEntries, LogEntry, Pairs};
 pub use error::{QueryError, StatusClass};
-pub use eval::{
-    EncodedSeries, LogEvaluator, LogParams, MetricEvaluator, MetricParams, MetricResult, RangeNeed, RowCounts, Sample,
-    Series,
-};
-pub use fields::{FieldLocator, FieldPlan, FieldQuery, Located, LocatedField};
 pub use line_test::LineTest;
 pub use matcher::{MatchOp, Matcher};
-pub use metric::Counted;
 pub use nameable::nameable;
 pub use number::Number;
 pub use optimizations::Optimizations;

@@ -15,7 +15,7 @@ pub struct Number {
 
 impl Number {
     /// Returns the number of a `text` that converts to `rounded`. With a unit or an exponent, it stays rounded.
-    pub(crate) fn new(text: &str, rounded: f64) -> Self {
+    pub fn new(text: &str, rounded: f64) -> Self {
         Self { rounded, remainder: remainder(text, rounded).unwrap_or(0) }
     }
 }

@@ -18,8 +18,8 @@ use skald_model::{Rows, Timestamp};
 
 use crate::{error::QueryError, row::Names, stage::Needed, syntax::ast::LogExpr};
 
-pub(crate) use program::{Passed, Program};
-pub(crate) use run::{SelectedRun, runs, stored_runs};
+pub use program::{Passed, Program};
+pub use run::{SelectedRun, runs, stored_runs};
 pub use screen::Screen;
 
 /// Selects the rows of a batch that pass the stages of a log query, for filtering rows before they are sent.

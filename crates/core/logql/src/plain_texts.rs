@@ -50,7 +50,7 @@ pub(crate) fn alternation(texts: &[String]) -> String {
 
 /// The set of alternatives of a literal-only pattern.
 #[derive(Clone, Debug)]
-pub(crate) struct TextSet(Arc<HashSet<Box<[u8]>, rapidhash::fast::RandomState>>);
+pub struct TextSet(Arc<HashSet<Box<[u8]>, rapidhash::fast::RandomState>>);
 
 impl TextSet {
     /// Returns `None` if `pattern` has anything but literals.

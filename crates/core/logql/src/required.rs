@@ -13,10 +13,10 @@ use crate::{
     },
 };
 
-pub(crate) use self::regex::{equivalent_condition, only_texts, regex_condition};
+pub use self::regex::{equivalent_condition, only_texts, regex_condition};
 
 /// Returns a condition met by every line in which `filter` finds a match, even if the filter then drops the line.
-pub(crate) fn found_by(filter: &LineFilter) -> LineCondition {
+pub fn found_by(filter: &LineFilter) -> LineCondition {
     LineCondition::any(filter.alternatives.iter().map(|text| {
         match (filter.op, text) {
             (_, LineFilterText::Ip(pattern)) => IpMatcher::compile(pattern)
@@ -34,7 +34,7 @@ pub(crate) fn found_by(filter: &LineFilter) -> LineCondition {
 }
 
 /// Returns a condition that holds exactly when `filter` finds a match, if there is one.
-pub(crate) fn decided_by(filter: &LineFilter) -> Option<LineCondition> {
+pub fn decided_by(filter: &LineFilter) -> Option<LineCondition> {
     // A condition cannot have more literals than this.
     if filter.alternatives.len() > LineCondition::LITERALS_MAX {
         return None;
@@ -52,7 +52,7 @@ pub(crate) fn decided_by(filter: &LineFilter) -> Option<LineCondition> {
 }
 
 /// Returns words such that `filter` finds a match in exactly the lines with one, if it is a regular expression of that kind.
-pub(crate) fn words_of(filter: &LineFilter) -> Option<Vec<Word>> {
+pub fn words_of(filter: &LineFilter) -> Option<Vec<Word>> {
     let mut words = Vec::new();
     for text in &filter.alternatives {
         let (LineFilterOp::Regex | LineFilterOp::NotRegex, LineFilterText::Text(pattern)) = (filter.op, text) else {

@@ -12,10 +12,10 @@ mod view;
 
 use skald_job::Reservation;
 
-pub(crate) use labels::RowLabels;
-pub(crate) use names::{ERROR, ERROR_DETAILS, NameId, Names, label_hash};
+pub use labels::RowLabels;
+pub use names::{ERROR, ERROR_DETAILS, NameId, Names, label_hash};
 pub(crate) use nesting::Nesting;
-pub(crate) use view::StreamView;
+pub use view::StreamView;
 
 /// The line of a row, which some stages replace.
 #[derive(Debug, Default)]

@@ -4,8 +4,8 @@
 //! over whole columns. Compilation tracks which labels later stages and the result use ([`Needed`]), and parsers
 //! extract only those.
 
-pub(crate) mod arrays;
-pub(crate) mod decolorize;
+pub mod arrays;
+pub mod decolorize;
 mod drop_keep;
 mod fields;
 mod json;
@@ -14,38 +14,38 @@ mod json_text;
 mod keys;
 mod label_filter;
 mod label_format;
-pub(crate) mod line_fields;
+pub mod line_fields;
 mod line_filter;
 mod line_format;
 mod line_text;
-pub(crate) mod logfmt;
+pub mod logfmt;
 mod many_texts;
 mod needed;
-pub(crate) mod path;
+pub mod path;
 mod pattern;
 mod pattern_filter;
 mod prefilter;
-pub(crate) mod regexp;
-pub(crate) mod search;
+pub mod regexp;
+pub mod search;
 mod sink;
 mod step;
 mod template;
 mod text_test;
-pub(crate) mod unpack;
-pub(crate) mod unwrap;
+pub mod unpack;
+pub mod unwrap;
 mod words;
 
 pub(crate) use label_filter::read_number;
-pub(crate) use label_filter::{INNER_QUERY_UNSUPPORTED, LabelFilterExec};
+pub use label_filter::{INNER_QUERY_UNSUPPORTED, LabelFilterExec};
 pub use line_fields::{Field, FieldParser, line_fields};
-pub(crate) use line_filter::{DENSE_SHARE, LineFilterExec};
+pub use line_filter::{DENSE_SHARE, LineFilterExec};
 use logfmt::Logfmt;
-pub(crate) use needed::Needed;
+pub use needed::Needed;
 pub use pattern_filter::PatternFilter;
 pub(crate) use prefilter::{Prefilter, TEXT_BYTES_MIN, TEXTS_MAX, keep};
 pub use search::{Escapes, SearchCondition, SearchHits, TermLookup};
 pub use step::{Step, StepKind};
-pub(crate) use text_test::wildcard_bytes_min;
+pub use text_test::wildcard_bytes_min;
 
 use skald_job::Reservation;
 

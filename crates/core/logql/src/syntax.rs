@@ -9,7 +9,7 @@ pub mod ast;
 mod display;
 mod lexer;
 mod parser;
-pub(crate) mod pattern;
+pub mod pattern;
 mod pretty;
 mod search;
 mod separator;

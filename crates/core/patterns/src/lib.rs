@@ -30,7 +30,7 @@ mod tokens;
 
 use std::collections::BTreeMap;
 
-use skald_logql::LogEntry;
+use skald_logql_engine::LogEntry;
 
 pub use examples::{Example, Examples, Skeletons};
 pub use matching::PatternSet;

@@ -5,11 +5,12 @@ use std::{borrow::Cow, collections::BTreeSet};
 
 use indexmap::{IndexMap, IndexSet};
 use skald_logql::{
-    FieldLocator, FieldParser, LocatedField, LogEntry,
+    FieldParser,
     field_names::{self, Naming},
     label_names::{self, renamed_if, stem},
     line_fields,
 };
+use skald_logql_engine::{FieldLocator, LocatedField, LogEntry};
 use skald_model::{DEMOTED_VALUE, FIRST_CONTAINER, Labels, LineShape, Rows, ShapeFields, escapes};
 
 /// Limit on the containers of one survey, and on the length of their names. Further ones need whole lines.

@@ -8,7 +8,7 @@ mod slots;
 
 use std::{mem::take, ops::Range, sync::Arc};
 
-use skald_logql::RowCounts;
+use skald_logql_engine::RowCounts;
 use skald_model::{Labels, Timestamp};
 use skald_segment::{Grouping, Histogram, Stream, StreamSet, Streams};
 

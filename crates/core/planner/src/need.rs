@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use skald_logql::{Counted, RangeNeed, label_names};
+use skald_logql::label_names;
+use skald_logql_engine::{Counted, RangeNeed};
 use skald_model::{Labels, TimeRange};
 use skald_segment::{Histogram, Stream};
 

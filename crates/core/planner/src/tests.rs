@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use skald_limits::{Limits, Period, StreamRetention};
-use skald_logql::{MetricEvaluator, MetricParams, RangeNeed};
+use skald_logql_engine::{MetricEvaluator, MetricParams, RangeNeed};
 use skald_model::{
     CommitVector, DEMOTED_VALUE, Labels, Rows, RowsBuilder, TenantId, TimeSet, Timestamp, time_range_ns,
 };

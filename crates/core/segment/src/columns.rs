@@ -17,15 +17,15 @@
 //! - `read`: searches, groups and restores the rows of such a page, in either format.
 //! - `encoding`: the encodings of one column.
 //! - `shapes`, `ending`: sets of shapes, and the rules that end the values in their slots.
-//! - `parse`, `matcher`: find the values of a line, for the writers.
-//! - `write`, `write_format1`: cut the lines of a page into shapes and columns.
+//! - `parse`, `matcher`: find the values of a line, for the writer.
+//! - `write`: cuts the lines of a page into shapes and columns, in format 2 only.
 //! - `directory`: the shapes and heads of format 1, which are a block of the index.
 //! - `description`: those of format 2, which belong to each page. `analysis`: what a query has found out about them.
 //! - `path_tree`: the paths that a description has, for pages without a stored directory.
 //! - `offsets`: the start of each column in a head, which the index keeps for later queries.
 //! - `locations`: the shapes and columns of a page in which a searched text may be.
 //!
-//! The writers verify each page by restoring it before they store it.
+//! The writer verifies each page by restoring it before it stores it.
 
 mod analysis;
 pub(crate) mod description;
@@ -40,7 +40,6 @@ mod path_tree;
 mod read;
 pub(crate) mod shapes;
 pub(crate) mod write;
-pub(crate) mod write_format1;
 
 use hashbrown::HashMap;
 
@@ -55,7 +54,6 @@ pub(crate) use read::{
     TermRows, View,
     paths::{DirectoryCheck, StoredDirectory},
 };
-pub(crate) use shapes::SectionShapes;
 
 /// Maximum shapes per page. Lines of further shapes are kept whole.
 pub(crate) const SHAPES_MAX: usize = 4000;

@@ -6,6 +6,7 @@
 
 pub(crate) mod group;
 mod lanes;
+mod line_formats;
 mod lines;
 mod options;
 mod page;
@@ -20,7 +21,6 @@ use skald_model::{CommitVector, Labels, LineColumn, Rows, SERVICE_NAME_LABEL, Se
 use crate::{
     append::RowsAppender,
     codec::{Codec, Compressor},
-    columns::write_format1::{Encoder, formats_clash},
     directory::{self, CommitInfo, Directory},
     entry::{Level, SectionEntry, SectionKey},
     error::WriteError,
@@ -32,6 +32,7 @@ use crate::{
     index::tables::format_of,
 };
 use group::{GroupWriter, Policy};
+use line_formats::formats_clash;
 pub use options::{Arrivals, WriterOptions};
 pub use page_size::GROWN_PAGE_BYTES;
 use page_size::{PageSize, fitting};
@@ -87,7 +88,6 @@ pub struct ObjectWriter<W> {
     full_text: Option<FullTextWriter>,
     cells: Option<CellWriter>,
     extractor: Extractor,
-    fields: Encoder,
     packed: Vec<u8>,
     /// Scratch space for encoded columns before compression.
     scratch: Vec<u8>,
@@ -117,7 +117,6 @@ impl<W: Write> ObjectWriter<W> {
             full_text: None,
             cells: options.histogram.then(CellWriter::new),
             extractor: Extractor::default(),
-            fields: Encoder::default(),
             packed: Vec::new(),
             scratch: Vec::new(),
             duplicates: 0,
@@ -355,7 +354,7 @@ impl<W: Write> ObjectWriter<W> {
 
     /// Returns whether the page ends because `range` begins a stream whose lines are stored in another way.
     fn format_changes(&self, labels: &Labels, rows: &Rows, range: Range<usize>) -> bool {
-        self.options.fields
+        self.options.has_columns()
             && self.page.lines.bytes.len() >= FORMAT_PAGE_BYTES
             && range.len() >= FORMAT_ROWS_MIN
             && self.open.as_ref().is_some_and(|section| !section.is_draft)

@@ -3958,7 +3958,7 @@ pub struct TaskError {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LogOutcome {
-    /// The entries in the query's direction; skald_logql::LogEntries, encoded.
+    /// The entries in the query's direction; skald_logql_engine::LogEntries, encoded.
     #[prost(bytes = "bytes", tag = "1")]
     pub entries: ::prost::bytes::Bytes,
     /// For PickTask.hashed_from: the hash at which to go on, if lines are left.

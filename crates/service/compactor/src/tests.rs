@@ -206,7 +206,7 @@ async fn fields_become_columns_where_that_is_switched_on() {
         cluster.flush("a", 1, &lines).await;
         cluster.compactor().run_now().await.unwrap();
         let encodings = cluster.line_encodings().await;
-        assert_eq!(encodings[0].contains("columns"), field_columns, "{encodings:?}");
+        assert_eq!(encodings[0].contains("columns"), field_columns && format == V2, "{encodings:?}");
         let expect = lines.iter().map(|line| format!("t x {} {}", line.2, line.4));
         assert!(cluster.folded().await.concat().into_iter().eq(expect));
     }

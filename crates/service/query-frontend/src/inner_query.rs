@@ -8,10 +8,10 @@ use std::collections::BTreeSet;
 use futures::future::BoxFuture;
 use skald_logql::{
     Expr, LogExpr, TASK_BYTES_MAX,
-    eval::values_in,
     inner::{VALUES_MAX, times_of},
     syntax::ast::{InnerQuery, ResultStage},
 };
+use skald_logql_engine::eval::values_in;
 use skald_model::{Direction, TimeRange};
 use xxhash_rust::xxh3::xxh3_64;
 

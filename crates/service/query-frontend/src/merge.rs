@@ -8,7 +8,7 @@ mod stats;
 
 use std::collections::HashMap;
 
-use skald_logql::LogEntries;
+use skald_logql_engine::LogEntries;
 use skald_model::Labels;
 use skald_wire::{labels_from_bytes, pb};
 

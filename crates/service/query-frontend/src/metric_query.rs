@@ -21,7 +21,7 @@
 //!    full-text index.
 //! 9. `crates/service/querier/src/exec/metric/consumer.rs`: `consume()` passes counts, columns and rows to the
 //!    evaluator. `push_groups()` evaluates one line per group of rows with equal fields.
-//! 10. `crates/core/logql/src/metric/series_set.rs`: `into_series()` builds the labels of a result. Up to there they
+//! 10. `crates/core/logql-engine/src/metric/series_set.rs`: `into_series()` builds the labels of a result. Up to there they
 //!     stay encoded, also in the merge of shards.
 
 mod instant;

@@ -34,7 +34,7 @@ use axum::{
 use prometheus_client::registry::Registry;
 use skald_config::LimitsHandle;
 use skald_limits::{ByteSize, Limits, Period};
-use skald_logql::{LogEntries, LogEvaluator, LogParams};
+use skald_logql_engine::{LogEntries, LogEvaluator, LogParams};
 use skald_memory::{Memory, Part};
 use skald_model::{Direction, Labels, RowsBuilder, Timestamp};
 use skald_server::Workers;

@@ -14,7 +14,7 @@ const FILTERS_COMPARED_MAX: usize = 32;
 const PAIRS_COMPARED_MAX: usize = 64;
 
 /// Returns an equivalent query with its line filters merged and moved as far forward as possible.
-pub(crate) fn with_filters_first(log: &LogExpr) -> LogExpr {
+pub fn with_filters_first(log: &LogExpr) -> LogExpr {
     let (mut stages, mut others, rest) = split(&log.stages);
     // A search tests the stored record, so it can pass any stage.
     let is_search = |stage: &Stage| matches!(stage, Stage::Search(_));
@@ -50,7 +50,7 @@ fn split(stages: &[Stage]) -> (Vec<Stage>, Vec<Stage>, &[Stage]) {
 
 /// Returns the number of leading `stages` in the order of [`with_filters_first`] whose filters storage can apply: line
 /// filters and searches, and the line filters after one `decolorize`.
-pub(crate) fn stored_filters(stages: &[Stage]) -> usize {
+pub fn stored_filters(stages: &[Stage]) -> usize {
     let filters = |stages: &[Stage]| {
         stages.iter().take_while(|stage| matches!(stage, Stage::LineFilter(_) | Stage::Search(_))).count()
     };

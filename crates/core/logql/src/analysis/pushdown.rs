@@ -9,7 +9,7 @@ use crate::{
 
 /// The work that a range aggregation takes over from the vector aggregation above it, or may omit.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Pushdown {
+pub enum Pushdown {
     None,
     /// A sum of sums: samples are collected under the outer grouping, which gives the outer result.
     Sum(Grouping),
@@ -20,7 +20,7 @@ pub(crate) enum Pushdown {
 }
 
 impl Pushdown {
-    pub(crate) fn of(vector: &VectorAggregation) -> Self {
+    pub fn of(vector: &VectorAggregation) -> Self {
         let MetricExpr::Range(range) = &vector.inner else { return Self::None };
         if !has_all_labels(range) || !reduces(vector.op) {
             return Self::None;
@@ -44,7 +44,7 @@ impl Pushdown {
     }
 
     /// Returns the pushdown for `expr` below an aggregation that reads only the labels in `kept`.
-    pub(crate) fn keeping(kept: &[String], expr: &MetricExpr) -> Self {
+    pub fn keeping(kept: &[String], expr: &MetricExpr) -> Self {
         match expr {
             MetricExpr::Range(range) if has_all_labels(range) => Self::Labels(kept.to_vec()),
             _ => Self::None,
@@ -52,7 +52,7 @@ impl Pushdown {
     }
 
     /// Returns the grouping under which the range aggregation gives the result of the vector aggregation.
-    pub(crate) fn grouping(&self) -> Option<&Grouping> {
+    pub fn grouping(&self) -> Option<&Grouping> {
         match self {
             Self::Sum(grouping) | Self::Extreme(grouping) => Some(grouping),
             Self::None | Self::Labels(_) => None,
@@ -60,7 +60,7 @@ impl Pushdown {
     }
 
     /// Returns the labels that series must keep, if the others only tell them apart.
-    pub(crate) fn kept(&self) -> Option<&[String]> {
+    pub fn kept(&self) -> Option<&[String]> {
         let Self::Labels(labels) = self else { return None };
         Some(labels)
     }
@@ -68,7 +68,7 @@ impl Pushdown {
 
 /// Rewrites `count(count by (user) (…))` to `count(sum by (user) (…))`. A count ignores the values of its series, and a
 /// sum can be pushed down and sharded.
-pub(crate) fn with_sums_under_counts(expr: &MetricExpr) -> MetricExpr {
+pub fn with_sums_under_counts(expr: &MetricExpr) -> MetricExpr {
     let mut expr = expr.clone();
     rewrite(&mut expr, false);
     expr

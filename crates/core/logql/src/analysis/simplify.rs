@@ -17,7 +17,7 @@ pub fn filters_of(log: &LogExpr) -> LogExpr {
 }
 
 /// Returns an equivalent of `aggregation`, given that `grouping` identifies its series.
-pub(crate) fn simplified(aggregation: &RangeAggregation, grouping: Option<&Grouping>) -> RangeAggregation {
+pub fn simplified(aggregation: &RangeAggregation, grouping: Option<&Grouping>) -> RangeAggregation {
     let line = matches!(aggregation.op, RangeOp::BytesOverTime | RangeOp::BytesRate);
     let by = grouping.filter(|grouping| !grouping.without);
     let mut used = Used { labels: by.map(|_| BTreeSet::new()), line, fails_on_error: true };

@@ -55,7 +55,7 @@ pub fn only_values(matcher: &Matcher) -> Option<Vec<String>> {
 }
 
 /// Returns prefixes such that every value passing `matcher` starts with one of them, if they can be determined.
-pub(crate) fn value_prefixes(matcher: &Matcher) -> Option<Vec<Vec<u8>>> {
+pub fn value_prefixes(matcher: &Matcher) -> Option<Vec<Vec<u8>>> {
     /// Longer expressions are lists of values, too many to compare with each shape.
     const REGEX_BYTES_MAX: usize = 1024;
     match matcher.op() {

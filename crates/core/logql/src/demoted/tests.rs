@@ -1,7 +1,7 @@
 use skald_model::{RowsBuilder, Timestamp};
 
 use super::*;
-use crate::{LogEvaluator, LogParams, parse_log_selector, parse_matchers_allow_empty};
+use crate::parse_matchers_allow_empty;
 
 fn stored() -> Labels {
     Labels::from_pairs([("app", "a"), ("pod", DEMOTED_VALUE)])
@@ -39,24 +39,6 @@ fn matchers_test_the_values_of_rows() {
         }
     }
     assert!(!may_match(&parse_matchers_allow_empty(r#"{app="b", pod="x"}"#).unwrap(), &stored()));
-}
-
-#[test]
-fn stages_see_a_stream_label_and_no_metadata() {
-    let query = parse_log_selector(r#"{app="a"} | logfmt | keep app, pod, pod_extracted"#).unwrap();
-    let direction = skald_model::Direction::Forward;
-    let params = LogParams { start: Timestamp(0), end: Timestamp(9), direction, limit: 9, interval_ns: 0 };
-    for sparse in [false, true] {
-        let mut evaluator = LogEvaluator::new(&query, params).unwrap();
-        evaluator.push(&rows(sparse)).unwrap();
-        let entries = evaluator.finish();
-        let shown = entries.iter().map(|entry| {
-            assert_eq!(entry.structured_metadata().count(), 0);
-            (entry.stream().get("pod"), entry.parsed().next().unwrap().0)
-        });
-        let renamed = |pod| (Some(pod), "pod_extracted");
-        assert_eq!(shown.collect::<Vec<_>>(), [renamed("x"), renamed("y"), (None, "pod"), renamed("x")]);
-    }
 }
 
 #[test]

@@ -31,7 +31,7 @@ const BYTES_PER_OPERATION: usize = 4;
 
 /// The compiled stages of one query, with their working memory.
 #[derive(Debug)]
-pub(crate) struct Program {
+pub struct Program {
     leading: Vec<LineFilterExec>,
     pub(super) hints: Vec<HintExec>,
     stages: Vec<StageExec>,
@@ -44,7 +44,7 @@ pub(crate) struct Program {
     tally: Tally,
     /// The input labels that the stages and the caller use.
     used: Needed,
-    pub(crate) names: Names,
+    pub names: Names,
     line: LineBuffer,
     labels: RowLabels,
     scratch: Vec<u8>,
@@ -55,31 +55,31 @@ pub(crate) struct Program {
     /// See [`RowContext::limit_error`]. It stays until it is taken.
     pub(super) limit_error: Option<&'static str>,
     /// The labels for whose elements a row is passed on once each.
-    pub(crate) spread: Spread,
+    pub spread: Spread,
     /// True if a row was left out because its arrays have too many combinations.
     has_overflowed: bool,
     _stages_memory: Reservation,
 }
 
 /// A row that passed all stages.
-pub(crate) struct Passed<'a> {
+pub struct Passed<'a> {
     /// Index of the row in the batch.
-    pub(crate) row: usize,
-    pub(crate) view: &'a StreamView<'a>,
-    pub(crate) line: &'a [u8],
-    pub(crate) labels: &'a mut RowLabels,
-    pub(crate) names: &'a mut Names,
+    pub row: usize,
+    pub view: &'a StreamView<'a>,
+    pub line: &'a [u8],
+    pub labels: &'a mut RowLabels,
+    pub names: &'a mut Names,
 }
 
 impl Program {
     /// Compiles the stages of `log`. `names` has the names that the caller has already interned, and `needed` the
     /// labels it uses. `now` is the value of `now` in templates.
-    pub(crate) fn compile(log: &LogExpr, names: Names, needed: Needed, now: Timestamp) -> Result<Self, QueryError> {
+    pub fn compile(log: &LogExpr, names: Names, needed: Needed, now: Timestamp) -> Result<Self, QueryError> {
         Self::with_optimizations(log, names, needed, now, Optimizations::On)
     }
 
     /// Like [`Program::compile`]. Without `optimizations`, all stages run row by row as they are written.
-    pub(crate) fn with_optimizations(
+    pub fn with_optimizations(
         log: &LogExpr,
         mut names: Names,
         needed: Needed,
@@ -141,24 +141,24 @@ impl Program {
     }
 
     /// Sets the value of `now` in templates.
-    pub(crate) fn set_now(&mut self, now: Timestamp) {
+    pub fn set_now(&mut self, now: Timestamp) {
         self.now = now.0;
     }
 
     /// Returns whether any stage reads lines.
-    pub(crate) fn reads_lines(&self) -> bool {
+    pub fn reads_lines(&self) -> bool {
         !self.leading.is_empty() || self.stages.iter().any(StageExec::reads_line)
     }
 
     /// Returns whether labels alone determine if a row passes and which labels it ends up with.
-    pub(crate) fn reads_only_labels(&self) -> bool {
+    pub fn reads_only_labels(&self) -> bool {
         let at_labels =
             |stage: &StageExec| matches!(stage, StageExec::LabelFilter(_) | StageExec::Drop(_) | StageExec::Keep(_));
         self.leading.is_empty() && self.stages.iter().all(at_labels)
     }
 
     /// Returns the input labels whose values matter, or `None` if any may.
-    pub(crate) fn used_labels(&self) -> Option<Vec<Arc<str>>> {
+    pub fn used_labels(&self) -> Option<Vec<Arc<str>>> {
         let Needed::Some { labels, .. } = &self.used else { return None };
         if self.stages.iter().any(|stage| matches!(stage, StageExec::Search(_))) {
             return None;
@@ -168,26 +168,26 @@ impl Program {
     }
 
     /// Returns whether there are only column filters, so that rows keep their labels.
-    pub(crate) fn only_line_filters(&self) -> bool {
+    pub fn only_line_filters(&self) -> bool {
         self.stages.is_empty()
     }
 
     /// Returns the steps in execution order.
-    pub(crate) fn steps(&self) -> &[Step] {
+    pub fn steps(&self) -> &[Step] {
         &self.steps
     }
 
     /// Returns the number of input rows, followed by the number left after each step.
-    pub(crate) fn rows_left(&self) -> Vec<u64> {
+    pub fn rows_left(&self) -> Vec<u64> {
         self.tally.rows()
     }
 
     /// Returns the row counts so far, so that they can be restored after rows that must not be counted.
-    pub(crate) fn tally(&self) -> Tally {
+    pub fn tally(&self) -> Tally {
         self.tally.clone()
     }
 
-    pub(crate) fn set_tally(&mut self, tally: Tally) {
+    pub fn set_tally(&mut self, tally: Tally) {
         self.tally = tally;
     }
 
@@ -197,7 +197,7 @@ impl Program {
     }
 
     /// Applies the column filters and hints to an ascending selection.
-    pub(crate) fn filter_lines(&mut self, rows: &Rows, selection: &mut Vec<u32>) {
+    pub fn filter_lines(&mut self, rows: &Rows, selection: &mut Vec<u32>) {
         self.tally.left(0, selection);
         let row_bytes = 1 + rows.lines.buffer().len() / rows.len().max(1);
         for (i, filter) in self.leading.iter().enumerate() {
@@ -227,24 +227,24 @@ impl Program {
 
     /// Takes the examples of groups of these `sizes`, until [`Program::end_examples`]. Storage has applied the filters on
     /// stored lines to their rows, so `selection` counts as having passed these and the hints.
-    pub(crate) fn begin_examples(&mut self, sizes: &[u32], selection: &[u32]) {
+    pub fn begin_examples(&mut self, sizes: &[u32], selection: &[u32]) {
         self.weigh(sizes);
         self.takes_examples = true;
         (0..=self.leading.len() + self.hints.len()).for_each(|steps| self.tally.left(steps, selection));
     }
 
-    pub(crate) fn end_examples(&mut self) {
+    pub fn end_examples(&mut self) {
         self.weigh(&[]);
         self.takes_examples = false;
     }
 
     /// Returns the view of a run's stream labels and metadata.
-    pub(crate) fn view<'a>(&mut self, rows: &'a Rows, run: &'a SelectedRun<'_>) -> StreamView<'a> {
+    pub fn view<'a>(&mut self, rows: &'a Rows, run: &'a SelectedRun<'_>) -> StreamView<'a> {
         StreamView::new(&run.labels, run.stored, &rows.metadata, &run.selected, &mut self.names)
     }
 
     /// Runs the row-by-row stages over selected rows of one stream, which must have passed [`Self::filter_lines`].
-    pub(crate) fn run<E>(
+    pub fn run<E>(
         &mut self,
         rows: &Rows,
         view: &StreamView<'_>,
@@ -297,12 +297,12 @@ impl Program {
     }
 
     /// Fails if a row could not be spread over the elements of its arrays.
-    pub(crate) fn check_spread(&self) -> Result<(), QueryError> {
+    pub fn check_spread(&self) -> Result<(), QueryError> {
         if self.has_overflowed { Err(QueryError::BadRequest(too_many_combinations())) } else { Ok(()) }
     }
 
     /// Keeps the name table bounded. Must be called between batches. Returns whether name ids were reset.
-    pub(crate) fn end_batch(&mut self) -> bool {
+    pub fn end_batch(&mut self) -> bool {
         self.names.trim()
     }
 }

@@ -7,23 +7,23 @@ use skald_model::{Labels, Rows};
 use crate::demoted;
 
 /// Selected rows of a batch that belong to one stream.
-pub(crate) struct SelectedRun<'a> {
+pub struct SelectedRun<'a> {
     /// Labels of the stream, as the stages see them.
-    pub(crate) labels: Cow<'a, Labels>,
+    pub labels: Cow<'a, Labels>,
     /// The stored stream, if `labels` were restored from it.
-    pub(crate) stored: Option<&'a Labels>,
+    pub stored: Option<&'a Labels>,
     /// Indexes of the rows, ascending.
-    pub(crate) selected: Cow<'a, [u32]>,
+    pub selected: Cow<'a, [u32]>,
 }
 
 impl<'a> SelectedRun<'a> {
     /// Creates a run of a stream as it is stored.
-    pub(crate) fn new(labels: &'a Labels, selected: &'a [u32]) -> Self {
+    pub fn new(labels: &'a Labels, selected: &'a [u32]) -> Self {
         Self { labels: Cow::Borrowed(labels), stored: None, selected: Cow::Borrowed(selected) }
     }
 
     /// Splits rows of the stream `stored` into one run per original stream. No row is copied.
-    pub(crate) fn restore(rows: &Rows, stored: &'a Labels, selected: &'a [u32]) -> impl Iterator<Item = Self> {
+    pub fn restore(rows: &Rows, stored: &'a Labels, selected: &'a [u32]) -> impl Iterator<Item = Self> {
         let (unchanged, restored) = match demoted::is_in(stored) {
             true => (None, demoted::restore(stored, &rows.metadata, selected.iter().copied())),
             false => (Some(Self::new(stored, selected)), Vec::new()),
@@ -37,7 +37,7 @@ impl<'a> SelectedRun<'a> {
 }
 
 /// Splits an ascending selection by the stored streams of `rows`. Skips streams without selected rows.
-pub(crate) fn stored_runs<'a>(rows: &'a Rows, selection: &'a [u32]) -> impl Iterator<Item = (&'a Labels, &'a [u32])> {
+pub fn stored_runs<'a>(rows: &'a Rows, selection: &'a [u32]) -> impl Iterator<Item = (&'a Labels, &'a [u32])> {
     let mut rest = selection;
     rows.streams().filter_map(move |(labels, range)| {
         let count = rest.partition_point(|row| (*row as usize) < range.end);
@@ -48,6 +48,6 @@ pub(crate) fn stored_runs<'a>(rows: &'a Rows, selection: &'a [u32]) -> impl Iter
 }
 
 /// Like [`stored_runs`], but with demoted labels restored. The runs of one stored stream may interleave.
-pub(crate) fn runs<'a>(rows: &'a Rows, selection: &'a [u32]) -> impl Iterator<Item = SelectedRun<'a>> {
+pub fn runs<'a>(rows: &'a Rows, selection: &'a [u32]) -> impl Iterator<Item = SelectedRun<'a>> {
     stored_runs(rows, selection).flat_map(move |(labels, selected)| SelectedRun::restore(rows, labels, selected))
 }

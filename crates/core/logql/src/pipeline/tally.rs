@@ -2,7 +2,7 @@
 
 /// Counts the rows that reach each step.
 #[derive(Clone, Debug)]
-pub(crate) struct Tally {
+pub struct Tally {
     /// Input rows, followed by the rows left after each column step.
     columns: Vec<u64>,
     /// Rows that entered the row-by-row steps.

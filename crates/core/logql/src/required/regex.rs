@@ -23,7 +23,7 @@ const CLASS_MAX: usize = 4;
 
 /// Returns a condition met by every text in which `pattern`, in Go's dialect, has a match. An invalid pattern gives
 /// [`LineCondition::Always`].
-pub(crate) fn regex_condition(pattern: &str) -> LineCondition {
+pub fn regex_condition(pattern: &str) -> LineCondition {
     match plain_texts(pattern) {
         Some(texts) => LineCondition::any(texts.into_iter().map(|text| LineCondition::literal(text.into_bytes()))),
         None => tree(pattern).map_or(LineCondition::Always, |hir| required(&hir)),
@@ -31,7 +31,7 @@ pub(crate) fn regex_condition(pattern: &str) -> LineCondition {
 }
 
 /// Returns a condition of the form "contains one of a few literals" that is equivalent to `pattern`, if there is one.
-pub(crate) fn equivalent_condition(pattern: &str) -> Option<LineCondition> {
+pub fn equivalent_condition(pattern: &str) -> Option<LineCondition> {
     if let Some(texts) = plain_texts(pattern) {
         return (texts.len() <= TEXTS_MAX).then(|| regex_condition(pattern));
     }
@@ -83,7 +83,7 @@ fn texts_in_their_case(hir: &Hir) -> Option<Vec<Text>> {
 }
 
 /// Returns all strings that `pattern`, in Go's dialect, matches in full, if they are few.
-pub(crate) fn only_texts(pattern: &str) -> Option<Vec<String>> {
+pub fn only_texts(pattern: &str) -> Option<Vec<String>> {
     if let Some(texts) = plain_texts(pattern) {
         return (texts.len() <= TEXTS_MAX).then_some(texts);
     }

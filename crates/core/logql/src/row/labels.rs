@@ -14,7 +14,7 @@ const COPIES: usize = 4;
 
 /// The changes that stages made to the labels of one row. Reused for each row.
 #[derive(Debug, Default)]
-pub(crate) struct RowLabels {
+pub struct RowLabels {
     parsed: ParsedLabels,
     /// The parsed values, concatenated.
     arena: String,
@@ -109,7 +109,7 @@ impl RowLabels {
 
     /// Returns the value of a label of any category.
     #[inline]
-    pub(crate) fn get<'s>(&'s self, view: &StreamView<'s>, name: NameId) -> Option<&'s [u8]> {
+    pub fn get<'s>(&'s self, view: &StreamView<'s>, name: NameId) -> Option<&'s [u8]> {
         if name == ERROR {
             return self.error.map(str::as_bytes);
         }
@@ -133,7 +133,7 @@ impl RowLabels {
 
     /// Returns the value of a label as text.
     #[inline]
-    pub(crate) fn get_text<'s>(&'s self, view: &StreamView<'s>, name: NameId) -> Option<Cow<'s, str>> {
+    pub fn get_text<'s>(&'s self, view: &StreamView<'s>, name: NameId) -> Option<Cow<'s, str>> {
         if !is_error(name)
             && let Some(text) = self.parsed_value(name)
         {
@@ -148,7 +148,7 @@ impl RowLabels {
         Some(&self.arena[range.start as usize..range.end as usize])
     }
 
-    pub(crate) fn error(&self) -> Option<&'static str> {
+    pub fn error(&self) -> Option<&'static str> {
         self.error
     }
 
@@ -283,12 +283,12 @@ impl RowLabels {
     }
 
     /// Returns the stream labels that are neither deleted nor hidden by a parsed label.
-    pub(crate) fn stream_pairs<'s>(&'s self, view: &'s StreamView<'_>) -> impl Iterator<Item = (NameId, &'s str)> {
+    pub fn stream_pairs<'s>(&'s self, view: &'s StreamView<'_>) -> impl Iterator<Item = (NameId, &'s str)> {
         view.stream.iter().copied().filter(|(name, _)| !self.deleted.contains(name) && !self.has_parsed(*name))
     }
 
     /// Returns the visible metadata.
-    pub(crate) fn metadata_pairs<'s>(&'s self, view: &'s StreamView<'_>) -> impl Iterator<Item = (NameId, &'s [u8])> {
+    pub fn metadata_pairs<'s>(&'s self, view: &'s StreamView<'_>) -> impl Iterator<Item = (NameId, &'s [u8])> {
         let visible = |name: NameId| !self.deleted.contains(&name) && !self.has_parsed(name);
         self.stored_metadata(view).filter(move |(name, _)| visible(*name))
     }
@@ -301,19 +301,19 @@ impl RowLabels {
     }
 
     /// Returns the parsed labels, including the error labels.
-    pub(crate) fn parsed_pairs(&self) -> impl ExactSizeIterator<Item = (NameId, &str)> {
+    pub fn parsed_pairs(&self) -> impl ExactSizeIterator<Item = (NameId, &str)> {
         (0..self.pairs_len()).map(|i| (self.pair_name(i), self.pair_value(i)))
     }
 
     /// Returns the length of [`Self::parsed_pairs`].
     #[inline]
-    pub(crate) fn pairs_len(&self) -> usize {
+    pub fn pairs_len(&self) -> usize {
         self.parsed.len() + usize::from(self.error.is_some()) + usize::from(!self.details.is_empty())
     }
 
     /// Returns the name of item `i` of [`Self::parsed_pairs`].
     #[inline]
-    pub(crate) fn pair_name(&self, i: usize) -> NameId {
+    pub fn pair_name(&self, i: usize) -> NameId {
         match self.parsed.get(i) {
             Some((name, _)) => *name,
             None if self.error.is_some() && i == self.parsed.len() => ERROR,
@@ -323,7 +323,7 @@ impl RowLabels {
 
     /// Returns the value of item `i` of [`Self::parsed_pairs`].
     #[inline]
-    pub(crate) fn pair_value(&self, i: usize) -> &str {
+    pub fn pair_value(&self, i: usize) -> &str {
         match (self.parsed.get(i), self.error) {
             (Some((_, range)), _) => &self.arena[range.start as usize..range.end as usize],
             (None, Some(error)) if i == self.parsed.len() => error,
@@ -332,7 +332,7 @@ impl RowLabels {
     }
 
     /// Appends a key to `out`. Two rows have equal keys only if their visible labels, ignoring `without`, are equal.
-    pub(crate) fn identity(&self, view: &StreamView<'_>, without: &[NameId], out: &mut Vec<u8>) {
+    pub fn identity(&self, view: &StreamView<'_>, without: &[NameId], out: &mut Vec<u8>) {
         out.extend_from_slice(&view.labels.hash64().to_le_bytes());
         out.extend_from_slice(&(self.deleted.len() as u32).to_le_bytes());
         self.deleted.iter().for_each(|name| out.extend_from_slice(&name.0.to_le_bytes()));
@@ -345,13 +345,7 @@ impl RowLabels {
     }
 
     /// Builds one label set from all visible labels except `without`. Labels with empty values are omitted.
-    pub(crate) fn build(
-        &self,
-        view: &StreamView<'_>,
-        names: &Names,
-        out: &mut LabelsBuilder,
-        without: &[NameId],
-    ) -> Labels {
+    pub fn build(&self, view: &StreamView<'_>, names: &Names, out: &mut LabelsBuilder, without: &[NameId]) -> Labels {
         out.clear();
         for (name, value) in self.stream_pairs(view).filter(|(n, _)| !without.contains(n)) {
             out.push(names.text(name), value);

@@ -11,12 +11,12 @@ use crate::label_names::{self, ERROR_DETAILS_NAME, ERROR_NAME};
 
 /// Id of a label name within one pipeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct NameId(pub(crate) u32);
+pub struct NameId(pub u32);
 
 /// Id of [`ERROR_NAME`].
-pub(crate) const ERROR: NameId = NameId(0);
+pub const ERROR: NameId = NameId(0);
 /// Id of [`ERROR_DETAILS_NAME`].
-pub(crate) const ERROR_DETAILS: NameId = NameId(1);
+pub const ERROR_DETAILS: NameId = NameId(1);
 
 /// Number of names from data above which they are cleared between batches. Keys in lines may be random.
 const DATA_NAMES_MAX: usize = 50_000;
@@ -27,7 +27,7 @@ const ENTRY_BYTES: usize = 80;
 
 /// The interned names of a pipeline: first those of its stages, then those seen in data.
 #[derive(Debug)]
-pub(crate) struct Names {
+pub struct Names {
     ids: HashMap<Arc<str>, NameId, rapidhash::fast::RandomState>,
     texts: Vec<Arc<str>>,
     hashes: Vec<u64>,
@@ -44,8 +44,14 @@ pub(crate) struct Names {
     reservation: Reservation,
 }
 
+impl Default for Names {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl Names {
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         let mut names = Self {
             ids: HashMap::default(),
             texts: Vec::new(),
@@ -63,7 +69,7 @@ impl Names {
     }
 
     /// Returns a table for another pipeline, in which the same names have the same ids.
-    pub(crate) fn duplicate(&self) -> Self {
+    pub fn duplicate(&self) -> Self {
         let mut names = Self::new();
         for text in &self.texts {
             names.id(text);
@@ -72,7 +78,7 @@ impl Names {
     }
 
     /// Returns the id of `name`, interning it if necessary.
-    pub(crate) fn id(&mut self, name: &str) -> NameId {
+    pub fn id(&mut self, name: &str) -> NameId {
         if let Some(id) = self.ids.get(name) {
             return *id;
         }
@@ -94,22 +100,22 @@ impl Names {
     }
 
     /// Returns the id of `name` if it is interned.
-    pub(crate) fn find(&self, name: &str) -> Option<NameId> {
+    pub fn find(&self, name: &str) -> Option<NameId> {
         self.ids.get(name).copied()
     }
 
-    pub(crate) fn text(&self, id: NameId) -> &Arc<str> {
+    pub fn text(&self, id: NameId) -> &Arc<str> {
         &self.texts[id.0 as usize]
     }
 
     /// Returns [`Names::hash_of`] the name's text.
     #[inline]
-    pub(crate) fn hash(&self, id: NameId) -> u64 {
+    pub fn hash(&self, id: NameId) -> u64 {
         self.hashes[id.0 as usize]
     }
 
     /// Returns a hash of `name`. Unlike its id, it does not depend on the names seen before.
-    pub(crate) fn hash_of(name: &str) -> u64 {
+    pub fn hash_of(name: &str) -> u64 {
         xxh3_64(name.as_bytes())
     }
 
@@ -181,7 +187,7 @@ pub(super) fn is_error(name: NameId) -> bool {
 /// Returns the hash of a label, given [`Names::hash_of`] its name. The hash of a set of labels is the wrapping sum of
 /// theirs. An empty label is the same as none.
 #[inline]
-pub(crate) fn label_hash(name_hash: u64, value: &[u8]) -> u128 {
+pub fn label_hash(name_hash: u64, value: &[u8]) -> u128 {
     if value.is_empty() { 0 } else { xxh3_128_with_seed(value, name_hash) }
 }
 

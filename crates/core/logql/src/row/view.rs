@@ -6,8 +6,8 @@ use super::{NameId, Names};
 
 /// The stream labels and the metadata of a run, under their visible names. Metadata is either in columns or sparse.
 #[derive(Debug)]
-pub(crate) struct StreamView<'a> {
-    pub(crate) labels: &'a Labels,
+pub struct StreamView<'a> {
+    pub labels: &'a Labels,
     // `SmallVec` would make the lifetime invariant.
     pub(super) stream: Vec<(NameId, &'a str)>,
     pub(super) metadata: Vec<(NameId, &'a MetadataColumn)>,
@@ -62,12 +62,12 @@ impl<'a> StreamView<'a> {
     }
 
     /// Returns the metadata columns with their visible names.
-    pub(crate) fn metadata(&self) -> &[(NameId, &'a MetadataColumn)] {
+    pub fn metadata(&self) -> &[(NameId, &'a MetadataColumn)] {
         &self.metadata
     }
 
     /// Returns the name of each sparse metadata value.
-    pub(crate) fn sparse_names(&self) -> impl Iterator<Item = NameId> {
+    pub fn sparse_names(&self) -> impl Iterator<Item = NameId> {
         self.sparse.iter().map(|(_, name, _)| *name)
     }
 

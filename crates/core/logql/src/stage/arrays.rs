@@ -7,7 +7,7 @@ mod spread;
 
 use rapidhash::v3::rapidhash_v3;
 
-pub(crate) use self::spread::{Spread, too_many_combinations};
+pub use self::spread::{Spread, too_many_combinations};
 use super::{
     json_text::{Scanner, unescape},
     path::{self, Step},
@@ -75,7 +75,7 @@ pub(super) fn write_value(value: &[u8], out: &mut Vec<u8>) {
 }
 
 /// Returns the elements in the text of a marked label.
-pub(crate) fn elements(array: &[u8]) -> Vec<String> {
+pub fn elements(array: &[u8]) -> Vec<String> {
     skald_job::spend(array.len());
     let mut scanner = Scanner { bytes: array, at: 1 };
     let mut elements = Vec::new();

@@ -7,7 +7,7 @@ use skald_model::LineColumn;
 
 use super::RowContext;
 
-pub(crate) const ESCAPE: u8 = 0x1b;
+pub const ESCAPE: u8 = 0x1b;
 
 pub(super) fn run(row: &mut RowContext<'_>) {
     let line = row.line.get(row.original);
@@ -20,7 +20,7 @@ pub(super) fn run(row: &mut RowContext<'_>) {
 }
 
 /// Returns `lines` without control sequences.
-pub(crate) fn stripped(lines: &LineColumn) -> Cow<'_, LineColumn> {
+pub fn stripped(lines: &LineColumn) -> Cow<'_, LineColumn> {
     if memchr(ESCAPE, lines.buffer()).is_none() {
         return Cow::Borrowed(lines);
     }

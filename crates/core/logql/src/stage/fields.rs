@@ -56,14 +56,14 @@ struct Binding {
 
 impl Extraction {
     /// Returns the labels from which this argument of `fields` takes its value, if a row has one of them.
-    pub(crate) fn bound_labels(&self) -> Vec<String> {
+    pub fn bound_labels(&self) -> Vec<String> {
         let mut labels = field_names::as_labels(&field_names::of_key(&self.source));
         labels.retain(|label| !label_names::is_reserved(label));
         labels
     }
 
     /// Returns the names that otherwise [select](field_names::selects) its field in the line.
-    pub(crate) fn bound_fields(&self) -> Vec<String> {
+    pub fn bound_fields(&self) -> Vec<String> {
         let name = field_names::of_key(&self.source);
         label_names::origins(&name).filter(|name| !name.is_empty()).map(str::to_owned).collect()
     }

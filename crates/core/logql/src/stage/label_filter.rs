@@ -16,12 +16,11 @@ use crate::{
 const ERROR_VALUE: &str = "LabelFilterErr";
 
 /// Error for an inner query where rows are judged one by one.
-pub(crate) const INNER_QUERY_UNSUPPORTED: &str =
-    "in and not in with an inner query are supported only in queries and exports";
+pub const INNER_QUERY_UNSUPPORTED: &str = "in and not in with an inner query are supported only in queries and exports";
 
 /// A compiled label filter.
 #[derive(Clone, Debug)]
-pub(crate) enum LabelFilterExec {
+pub enum LabelFilterExec {
     Text { name: NameId, test: TextTest, negative: bool },
     Number(NameId, Comparison<f64>),
     Duration(NameId, Comparison<i64>),
@@ -36,7 +35,7 @@ impl LabelFilterExec {
     ///
     /// # Errors
     /// A regular expression or address is invalid.
-    pub(crate) fn compile(filter: &LabelFilter, names: &mut Names) -> Result<Self, String> {
+    pub fn compile(filter: &LabelFilter, names: &mut Names) -> Result<Self, String> {
         Ok(match filter {
             LabelFilter::Matcher(matcher) => Self::text(matcher, names)?,
             LabelFilter::Number(comparison) => Self::Number(names.id(&comparison.name), comparison.clone()),
@@ -65,7 +64,7 @@ impl LabelFilterExec {
     }
 
     /// Returns whether a single comparison holds for a label with this value, or `None` if only its row can tell.
-    pub(crate) fn holds_for(&self, value: &str) -> Option<bool> {
+    pub fn holds_for(&self, value: &str) -> Option<bool> {
         match self {
             Self::Text { test, negative, .. } => Some(test.matches(value.as_bytes()) != *negative),
             Self::Number(_, with) => Some(with.op.holds(&read_number(value).ok()?, &with.value)),

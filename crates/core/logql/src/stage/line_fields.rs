@@ -5,8 +5,8 @@
 //!
 //! `fields::locate` finds the same fields in the shapes of stored lines, with the parts that are visible here.
 
-pub(crate) mod access;
-pub(crate) mod json;
+pub mod access;
+pub mod json;
 #[cfg(test)]
 mod tests;
 
@@ -94,7 +94,7 @@ fn unwrapped_fields(line: &[u8], visit: &mut Visit<'_>, wrapped: &mut Option<Vec
 }
 
 /// Returns the content of a wrapper without the line break that Docker leaves at its end.
-pub(crate) fn without_line_break(line: &[u8]) -> &[u8] {
+pub fn without_line_break(line: &[u8]) -> &[u8] {
     let line = line.strip_suffix(b"\n").unwrap_or(line);
     line.strip_suffix(b"\r").unwrap_or(line)
 }
@@ -122,7 +122,7 @@ fn pairs(line: &[u8], visit: &mut Visit<'_>) {
 }
 
 /// Returns the name of the field that a `key=` begins, or `None` if the key is the start of a URL.
-pub(crate) fn name_of_key(key: &[u8]) -> Option<Cow<'_, str>> {
+pub fn name_of_key(key: &[u8]) -> Option<Cow<'_, str>> {
     if is_sanitized(key) {
         return Some(text(key));
     }

@@ -22,11 +22,11 @@ use crate::{
 };
 
 /// Searching the whole buffer pays off while at least one line in this many is still selected.
-pub(crate) const DENSE_SHARE: usize = 4;
+pub const DENSE_SHARE: usize = 4;
 
 /// A compiled line filter.
 #[derive(Clone, Debug)]
-pub(crate) struct LineFilterExec {
+pub struct LineFilterExec {
     tests: Vec<Test>,
     /// Whether a line passes only if no test matches.
     negative: bool,
@@ -51,7 +51,7 @@ impl LineFilterExec {
     ///
     /// # Errors
     /// A regular expression, pattern or address is invalid.
-    pub(crate) fn compile(filter: &LineFilter) -> Result<Self, String> {
+    pub fn compile(filter: &LineFilter) -> Result<Self, String> {
         if let Some(texts) = many_texts(filter) {
             let tests = vec![Test::Texts(texts)];
             return Ok(Self { tests, negative: filter.op.is_negative(), prefilter: None, exact: false });
@@ -100,7 +100,7 @@ impl LineFilterExec {
     }
 
     /// Keeps the rows of the ascending `selection` whose lines pass.
-    pub(crate) fn select(&self, lines: &LineColumn, selection: &mut Vec<u32>) {
+    pub fn select(&self, lines: &LineColumn, selection: &mut Vec<u32>) {
         let (Some(first), Some(last)) = (selection.first(), selection.last()) else { return };
         let rows = *first as usize..*last as usize + 1;
         let dense = selection.len() * DENSE_SHARE >= rows.len();

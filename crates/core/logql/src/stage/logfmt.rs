@@ -161,14 +161,14 @@ fn sanitized_key(key: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// A pair, a bare key or a malformed word of a line.
-pub(crate) struct Token {
-    pub(crate) whole: Range<usize>,
+pub struct Token {
+    pub whole: Range<usize>,
     /// The key and the value without its quotes, unless the word is malformed.
-    pub(crate) pair: Option<(Range<usize>, Range<usize>)>,
+    pub pair: Option<(Range<usize>, Range<usize>)>,
 }
 
 /// Returns the places of the tokens of a line.
-pub(crate) fn tokens(line: &[u8]) -> impl Iterator<Item = Token> {
+pub fn tokens(line: &[u8]) -> impl Iterator<Item = Token> {
     let mut pairs = Pairs { line, at: 0 };
     std::iter::from_fn(move || {
         pairs.skip_blanks();

@@ -12,7 +12,7 @@ use crate::{
 
 /// A set of labels, or all labels.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Needed {
+pub enum Needed {
     All,
     Some {
         labels: SmallVec<[NameId; 8]>,
@@ -22,16 +22,16 @@ pub(crate) enum Needed {
 }
 
 impl Needed {
-    pub(crate) fn none() -> Self {
+    pub fn none() -> Self {
         Self::Some { labels: SmallVec::new(), errors: false }
     }
 
     /// Returns what is needed to tell whether a row passes `stages`.
-    pub(crate) fn to_select(stages: &[Stage]) -> Self {
+    pub fn to_select(stages: &[Stage]) -> Self {
         Self::Some { labels: SmallVec::new(), errors: stages.iter().any(Stage::tests_addresses) }
     }
 
-    pub(crate) fn add(&mut self, name: NameId) {
+    pub fn add(&mut self, name: NameId) {
         if let Self::Some { labels, errors } = self {
             skald_job::spend(labels.len());
             if name == ERROR || name == ERROR_DETAILS {
@@ -141,7 +141,7 @@ impl Needed {
     }
 
     /// Adds the labels that an unwrap reads.
-    pub(crate) fn add_unwrap(&mut self, unwrap: &Unwrap, names: &mut Names) {
+    pub fn add_unwrap(&mut self, unwrap: &Unwrap, names: &mut Names) {
         self.add(names.id(&unwrap.label));
         for filter in &unwrap.filters {
             self.add_filter(filter, names);

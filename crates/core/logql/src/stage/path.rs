@@ -5,7 +5,7 @@ const STEPS_MAX: usize = 128;
 
 /// One step into a JSON value.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Step {
+pub enum Step {
     Field(String),
     Index(usize),
     /// `[*]`: every element of an array.
@@ -51,7 +51,7 @@ impl Token {
 ///
 /// # Errors
 /// The first syntax error.
-pub(crate) fn parse(text: &str) -> Result<Vec<Step>, String> {
+pub fn parse(text: &str) -> Result<Vec<Step>, String> {
     let mut rest = text;
     let mut steps = Vec::new();
     match token(&mut rest) {
@@ -147,7 +147,7 @@ fn word_len(text: &str) -> usize {
 ///
 /// # Errors
 /// The first syntax error.
-pub(crate) fn parse_key(text: &str) -> Result<String, String> {
+pub fn parse_key(text: &str) -> Result<String, String> {
     let mut rest = text;
     let key = match token(&mut rest) {
         Token::Field(key) | Token::Text(key) => key,

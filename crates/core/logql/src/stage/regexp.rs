@@ -1,7 +1,7 @@
 //! `| regexp "(?P<name>…)"`: extracts named groups as labels. A line that does not match passes unchanged.
 
 mod backtrack;
-pub(crate) mod program;
+pub mod program;
 
 use std::ops::Range;
 

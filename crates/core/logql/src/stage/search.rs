@@ -16,7 +16,7 @@
 //!    script, unlike those of labels.
 //! 2. [`crate::stage::search::term`]: `passes()` defines a match, on a whole line.
 //! 3. [`crate::stage::search::condition`]: `of_filters()` gives the literals by which pages are skipped.
-//! 4. [`mod@crate::fields::locate`]: `locate()` finds the reader's fields in a shape, or says that its lines may hide
+//! 4. `crates/core/logql-engine/src/fields/locate.rs`: `locate()` finds the reader's fields in a shape, or says that its lines may hide
 //!    some.
 //! 5. `crates/core/segment/src/read/search.rs`: `findings()` looks at labels, then at metadata, and leaves only the
 //!    open rows to their lines.
@@ -37,8 +37,8 @@ use skald_model::{Findings, Labels};
 
 pub use condition::{SearchCondition, SearchHits, TermLookup};
 pub use spelling::Escapes;
-pub(crate) use term::{Buffers, Term};
-pub(crate) use terms::Terms;
+pub use term::{Buffers, Term};
+pub use terms::Terms;
 
 use super::RowContext;
 use crate::syntax::ast::Search;

@@ -7,7 +7,7 @@ use crate::plain_texts::{TextSet, plain_texts};
 
 /// The compiled test of a label's text. Except in a lone `.*` or `.+`, a dot does not match newlines.
 #[derive(Clone, Debug)]
-pub(crate) enum TextTest {
+pub enum TextTest {
     Equal(Box<[u8]>),
     /// Any text of at least this many bytes.
     AnyText(usize),
@@ -57,7 +57,7 @@ impl TextTest {
 }
 
 /// Returns 0 for `.*` and 1 for `.+`. As in Loki, a label filter then passes any value of that many bytes or more.
-pub(crate) fn wildcard_bytes_min(pattern: &str) -> Option<usize> {
+pub fn wildcard_bytes_min(pattern: &str) -> Option<usize> {
     match pattern.strip_prefix("(?i)").unwrap_or(pattern) {
         ".*" | "(.*)" => Some(0),
         ".+" | "(.+)" => Some(1),

@@ -7,7 +7,7 @@ use super::{
 };
 
 /// The key of the packed line.
-pub(crate) const ENTRY: &str = "_entry";
+pub const ENTRY: &str = "_entry";
 
 pub(super) fn run(row: &mut RowContext<'_>) {
     let line = row.line.get(row.original);
@@ -58,7 +58,7 @@ pub(super) fn run(row: &mut RowContext<'_>) {
 }
 
 /// Calls `visit` with the string fields of an object. Returns the number of the others, which are skipped.
-pub(crate) fn strings(
+pub fn strings(
     line: &[u8],
     mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), &'static str>,
 ) -> Result<usize, &'static str> {

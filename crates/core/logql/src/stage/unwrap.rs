@@ -12,15 +12,15 @@ const ERROR_VALUE: &str = "SampleExtractionErr";
 
 /// A compiled unwrap.
 #[derive(Clone, Debug)]
-pub(crate) struct UnwrapExec {
+pub struct UnwrapExec {
     /// The label that holds the value.
-    pub(crate) label: NameId,
+    pub label: NameId,
     conversion: Conversion,
     filters: Vec<LabelFilterExec>,
 }
 
 impl UnwrapExec {
-    pub(crate) fn compile(unwrap: &Unwrap, names: &mut Names) -> Result<Self, String> {
+    pub fn compile(unwrap: &Unwrap, names: &mut Names) -> Result<Self, String> {
         Ok(Self {
             label: names.id(&unwrap.label),
             conversion: unwrap.conversion,
@@ -34,7 +34,7 @@ impl UnwrapExec {
 
     /// Returns the row's value, or `None` if it has none or a filter drops the row. A value that cannot be converted is
     /// 0 and marks the row with an error.
-    pub(crate) fn value(&self, view: &StreamView<'_>, labels: &mut RowLabels) -> Option<f64> {
+    pub fn value(&self, view: &StreamView<'_>, labels: &mut RowLabels) -> Option<f64> {
         let text = labels.get_text(view, self.label).filter(|text| !text.is_empty())?;
         let value = convert(self.conversion, &text).unwrap_or_else(|details| {
             labels.replace_error(ERROR_VALUE, details);
@@ -48,7 +48,7 @@ impl UnwrapExec {
 ///
 /// # Errors
 /// The details of the sample's error.
-pub(crate) fn convert(conversion: Conversion, text: &str) -> Result<f64, String> {
+pub fn convert(conversion: Conversion, text: &str) -> Result<f64, String> {
     match conversion {
         Conversion::Number => read_number(text),
         // As many bits as a sample holds exactly.

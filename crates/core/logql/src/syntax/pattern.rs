@@ -2,14 +2,15 @@
 
 /// A token of a pattern.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum PatternToken {
+pub enum PatternToken {
+    /// Text that must stand in the line.
     Literal(Vec<u8>),
     /// `<name>`; `None` for `<_>`.
     Capture(Option<String>),
 }
 
 /// Splits a pattern into tokens. Text in angle brackets that is not a valid name is a literal.
-pub(crate) fn tokens(pattern: &str) -> Result<Vec<PatternToken>, String> {
+pub fn tokens(pattern: &str) -> Result<Vec<PatternToken>, String> {
     let mut out: Vec<PatternToken> = Vec::new();
     let mut rest = pattern;
     while !rest.is_empty() {
@@ -34,7 +35,7 @@ pub(crate) fn tokens(pattern: &str) -> Result<Vec<PatternToken>, String> {
 }
 
 /// Returns the texts in angle brackets. They include the names of all captures of a pattern or a regular expression.
-pub(crate) fn bracketed(text: &str) -> impl Iterator<Item = &str> {
+pub fn bracketed(text: &str) -> impl Iterator<Item = &str> {
     text.split('<').filter_map(|rest| rest.split_once('>')).map(|(name, _)| name)
 }
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use skald_logql::{FieldParser, LogEntries, LogExpr, field_names::Naming, label_names::stem, line_fields};
+use skald_logql::{FieldParser, LogExpr, field_names::Naming, label_names::stem, line_fields};
+use skald_logql_engine::LogEntries;
 use skald_model::{
     DEMOTED_VALUE, FIRST_CONTAINER, GroupedRows, Labels, LineShape, Rows, ShapeFields, StreamRun, ValueSink,
     is_label_name,

@@ -6,10 +6,11 @@ use std::{
 };
 
 use skald_logql::{
-    FieldParser, LogEntries,
+    FieldParser,
     field_names::{self, Naming},
     label_names, line_fields,
 };
+use skald_logql_engine::LogEntries;
 use skald_model::{DEMOTED_VALUE, Distinct, FIRST_CONTAINER, Labels, LineShape, Rows, ShapeFields, ValueSink};
 
 use super::{Fields, json_paths::JsonPaths, thinning::Thinning};

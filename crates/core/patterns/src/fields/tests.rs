@@ -1,5 +1,5 @@
 use skald_logql::label_names::ERROR_NAME;
-use skald_logql::{LogEntries, LogEvaluator, LogParams};
+use skald_logql_engine::{LogEntries, LogEvaluator, LogParams};
 use skald_model::{Direction, Labels, RowsBuilder, Timestamp};
 
 use super::*;

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use skald_logql::Counted;
+use skald_logql_engine::Counted;
 use skald_model::{TimeRange, TimeSet, Timestamp, common};
 use skald_segment::Resolution;
 

@@ -1,9 +1,7 @@
 //! Evaluation of queries over a test's input lines.
 
-use skald_logql::{
-    Expr, LogEvaluator, LogExpr, LogParams, MetricEvaluator, MetricParams, MetricResult, QueryError,
-    eval::resolve_in_rows, parse, parse_matchers_allow_empty,
-};
+use skald_logql::{Expr, LogExpr, QueryError, parse, parse_matchers_allow_empty};
+use skald_logql_engine::{LogEvaluator, LogParams, MetricEvaluator, MetricParams, MetricResult, eval::resolve_in_rows};
 use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
 use skald_template::{LineResults, LogLine, Sample};
 

@@ -3,10 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use skald_model::{
-    SegmentFormat,
-    varint::{self, Reader},
-};
+use skald_model::{SegmentFormat, varint::Reader};
 
 use super::{offsets::HeadOffsets, path_tree::DerivedDirectory, shapes::SectionShapes};
 
@@ -63,14 +60,7 @@ impl PlannedFields {
 }
 
 impl FieldsDirectory {
-    /// Appends the shapes, then the page heads in order.
-    pub(crate) fn encode(out: &mut Vec<u8>, shapes: &SectionShapes, heads: &[Vec<u8>]) {
-        shapes.encode(out);
-        varint::put_u64(out, heads.len() as u64);
-        heads.iter().for_each(|head| varint::put_bytes(out, head));
-    }
-
-    /// Decodes the output of [`FieldsDirectory::encode`]. A head is parsed only when its page is read.
+    /// Decodes the shapes, then the page heads in order. A head is parsed only when its page is read.
     pub(crate) fn decode(bytes: &Bytes) -> Option<Self> {
         let mut reader = Reader::new(bytes);
         let shapes = Arc::new(SectionShapes::decode(&mut reader)?);

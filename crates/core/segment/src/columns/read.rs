@@ -32,9 +32,9 @@
 //!
 //! 1. `crates/core/model/src/fields.rs`: `FieldReader::uses()` is the contract: storage shows a shape, and the query
 //!    names the slots that it reads.
-//! 2. `crates/core/logql/src/fields/plan/backward.rs`: `run()` goes from the result back to the stored line, and gives
+//! 2. `crates/core/logql-engine/src/fields/plan/backward.rs`: `run()` goes from the result back to the stored line, and gives
 //!    each label its sources and its role. The rules for renamed labels come from `label_names.rs`.
-//! 3. `crates/core/logql/src/fields/probe.rs`: `probe()` runs the real parsers on a line with a mark in each slot, to
+//! 3. `crates/core/logql-engine/src/fields/probe.rs`: `probe()` runs the real parsers on a line with a mark in each slot, to
 //!    see which slots become those labels. `excerpt.rs` cuts the shape down to them. `pairs.rs` and `inner_shape.rs`
 //!    extend this to text, and to the text within a JSON string.
 //! 4. [`crate::read::grouping`]: `groups()` lists the steps from the selected rows of a page to their groups. Those in
@@ -61,6 +61,8 @@ mod cursor;
 mod digest;
 mod dry_run;
 mod filter;
+#[cfg(test)]
+mod format1_tests;
 mod group;
 mod hits;
 mod keyed;

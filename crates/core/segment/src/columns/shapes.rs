@@ -7,16 +7,15 @@
 
 use std::ops::Range;
 
-use hashbrown::{HashMap, HashTable};
+use hashbrown::HashTable;
 use skald_model::{
     LineKind,
     swar::{self, equal},
-    varint::{self, Reader},
+    varint::Reader,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{SHAPES_MAX, ending::Ending};
-use crate::hasher::BuildSliceHasher;
 
 /// Marks a value. This byte never occurs in UTF-8.
 pub(crate) const MARK: u8 = 0xff;
@@ -78,11 +77,6 @@ impl<'a> Shape<'a> {
         !self.slots.iter().any(|slot| matches!(slot.ending, Object | Tree | Part | QuotedRest | Rest))
     }
 
-    /// Returns whether the lines quote an HTTP request.
-    pub(crate) fn has_request_line(&self) -> bool {
-        (0..self.slots.len()).any(|slot| self.slots[slot].ending == Ending::Token && self.before(slot).ends_with(b"\""))
-    }
-
     /// Returns its place in the text of all shapes.
     pub(super) fn place(&self) -> Range<usize> {
         self.slots.first().map_or(self.trailer.0, |slot| slot.start) as usize..self.trailer.1 as usize
@@ -106,13 +100,6 @@ pub(crate) struct Shapes {
 impl Shapes {
     pub(crate) fn len(&self) -> usize {
         self.entries.len()
-    }
-
-    pub(crate) fn clear(&mut self) {
-        self.text.clear();
-        self.slots.clear();
-        self.entries.clear();
-        self.numbers.clear();
     }
 
     pub(crate) fn get(&self, number: usize) -> Option<Shape<'_>> {
@@ -189,7 +176,6 @@ pub(crate) struct SectionShapes {
     pub(crate) shapes: Shapes,
     /// The key of each slot of each shape.
     keys: Vec<u32>,
-    numbers: HashMap<Vec<u8>, u32, BuildSliceHasher>,
 }
 
 impl SectionShapes {
@@ -223,34 +209,11 @@ impl SectionShapes {
         text.len() + size_of_val(&**slots) + size_of_val(&**entries) + size_of_val(&*self.keys) + entries.len() * 8
     }
 
-    /// Adds shape `number` of a page. Returns its number in the section, or `None` if the section is full. Only
-    /// shapes of the same `family` share columns.
-    pub(crate) fn intern(&mut self, page: &Shapes, number: usize, family: u64) -> Option<usize> {
-        let (interned, is_new) = self.shapes.number(page.written(number))?;
-        if is_new {
-            for key in keys(&self.shapes.get(interned)?, family) {
-                let next = self.numbers.len() as u32;
-                self.keys.push(*self.numbers.entry(key).or_insert(next));
-            }
-        }
-        assert_eq!(self.keys.len(), self.shapes.slots.len(), "every slot has a key");
-        Some(interned)
-    }
-
     /// Appends an encoded shape whose slots have these `keys`.
     pub(super) fn push(&mut self, kind: LineKind, written: &[u8], keys: &[usize]) -> Option<()> {
         self.shapes.push(kind, written)?;
         self.keys.extend(keys.iter().map(|&key| key as u32));
         (self.keys.len() == self.shapes.slots.len()).then_some(())
-    }
-
-    /// Appends the shapes with the keys of their values.
-    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        varint::put_u64(out, self.shapes.len() as u64);
-        for number in 0..self.shapes.len() {
-            varint::put_bytes(out, self.shapes.written(number));
-            self.keys(number).iter().for_each(|&key| varint::put_u64(out, key.into()));
-        }
     }
 
     /// Decodes the shapes of one page of format 2. The key of a slot is the number of its column.
@@ -286,7 +249,7 @@ impl SectionShapes {
         Some(all)
     }
 
-    /// Decodes the output of [`SectionShapes::encode`].
+    /// Decodes the shapes of a section of format 1, each followed by the keys of its values.
     pub(crate) fn decode(reader: &mut Reader<'_>) -> Option<Self> {
         let mut all = Self::default();
         for expect in 0..reader.count()? {
@@ -303,40 +266,6 @@ impl SectionShapes {
         all.shapes.numbers = HashTable::new();
         Some(all)
     }
-}
-
-/// Returns the column identity of each slot: the key before the value, and the count of earlier occurrences of that key
-/// in the line. In plain text, it is the text before the value, and the number of gaps between words up to there.
-fn keys(shape: &Shape<'_>, family: u64) -> Vec<Vec<u8>> {
-    let mut seen: HashMap<(usize, &[u8]), u64> = HashMap::new();
-    let mut keys = Vec::with_capacity(shape.slots.len());
-    let mut gaps = 0;
-    for slot in 0..shape.slots.len() {
-        // The text before the last separator belongs to the previous value, which differs between shapes.
-        let before = shape.before(slot);
-        let from = match shape.kind {
-            LineKind::Json => before.iter().rposition(|byte| matches!(byte, b',' | b'{')),
-            LineKind::Logfmt => before.iter().rposition(|&byte| byte == b' '),
-            LineKind::Text => None,
-        };
-        let own = before[from.map_or(0, |from| from + 1)..].trim_ascii();
-        // A word may be a value in one shape and text in another, so the numbers of their slots do not line up.
-        if shape.kind == LineKind::Text {
-            gaps += before.chunk_by(u8::eq).filter(|run| run[0] == b' ').count();
-        }
-        // A column has at most one cell per row, so each repeat of a key needs its own column.
-        let repeats = seen.entry((gaps, own)).or_default();
-        // Objects and words would keep the strings and numbers of other shapes from getting their own encodings.
-        let is_apart = matches!(shape.slots[slot].ending, Ending::Object | Ending::Token);
-        let mut key = vec![shape.kind as u8, u8::from(is_apart)];
-        varint::put_u64(&mut key, family);
-        varint::put_u64(&mut key, gaps as u64);
-        varint::put_u64(&mut key, *repeats);
-        key.extend_from_slice(own);
-        keys.push(key);
-        *repeats += 1;
-    }
-    keys
 }
 
 #[cfg(test)]

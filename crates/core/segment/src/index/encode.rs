@@ -5,13 +5,12 @@ use std::sync::Arc;
 use skald_model::{RowSums, SegmentFormat};
 
 use super::{
-    FIELDS, FILTERS, FULL_TEXT, HISTOGRAM, PAGES, ROW_SUMS, SETTINGS, SKETCHES, STREAMS, VALUE_FILTERS, VERBATIM,
+    FILTERS, FULL_TEXT, HISTOGRAM, PAGES, ROW_SUMS, SETTINGS, SKETCHES, STREAMS, VALUE_FILTERS, VERBATIM,
     format1_pages, format1_streams::encode_streams, streams, tables,
 };
 use crate::{
     blocks,
     codec::{Codec, Compressor},
-    columns::{FieldsDirectory, SectionShapes},
     error::WriteError,
     filter::FilterDirectory,
     full_text::FullTextIndex,
@@ -35,8 +34,6 @@ pub(crate) struct Tables<'a> {
     pub(crate) settings: Option<[u8; 2]>,
     pub(crate) is_verbatim: bool,
     pub(crate) row_sums: RowSums,
-    /// The shapes of lines, and the heads of the columnar pages.
-    pub(crate) fields: (&'a SectionShapes, &'a [Vec<u8>]),
 }
 
 /// Encodes the index region of a section.
@@ -54,9 +51,6 @@ pub(crate) fn encode_index(
         }
         SegmentFormat::V2 => tables::encode(tables.keys, tables.pages, tables.group_ends),
     };
-    if !tables.fields.1.is_empty() {
-        blocks.push(block(FIELDS, |out| FieldsDirectory::encode(out, tables.fields.0, tables.fields.1)));
-    }
     if let Some(filters) = tables.filters {
         blocks.push(block(FILTERS, |out| filters.encode(out)));
         if filters.value_bytes() > 0 {

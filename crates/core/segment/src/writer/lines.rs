@@ -3,7 +3,6 @@
 use std::io::Write;
 
 use bytes::Bytes;
-use skald_model::SegmentFormat;
 
 use super::section::OpenSection;
 use crate::{
@@ -11,14 +10,10 @@ use crate::{
     chunk_encoding,
     chunks::ChunkWriter,
     codec::{Codec, Compressor},
-    columns::{
-        OpenPage, PageFields, SectionShapes, Selection,
-        write::{self, EncodedLines, EncodedPaths},
-        write_format1::Encoder,
-    },
+    columns::write::{self, EncodedLines, EncodedPaths},
     error::WriteError,
     extract::{Extracted, Extractor},
-    page::{Column, PAGE_FIELDS, PAGE_PLAIN, PAGE_SHAPES},
+    page::Column,
 };
 
 /// The way in which the lines of one page are stored.
@@ -27,21 +22,11 @@ pub(super) enum StoredLines {
     /// The structured lines of a draft. The fold will parse them within minutes, so making the page as small as possible
     /// would be wasted work.
     DraftText,
-    /// Columns of format 1, which the [`Encoder`] holds.
-    Fields,
     /// Columns of format 2.
     Shapes(EncodedLines),
 }
 
 impl StoredLines {
-    pub(super) fn page_encoding(&self, format: SegmentFormat) -> u8 {
-        match (format, self) {
-            (SegmentFormat::V1, Self::Fields) => PAGE_FIELDS,
-            (SegmentFormat::V1, _) => PAGE_PLAIN,
-            (SegmentFormat::V2, _) => PAGE_SHAPES,
-        }
-    }
-
     pub(super) fn into_head(self) -> Bytes {
         if let Self::Shapes(shaped) = self { shaped.head } else { Bytes::new() }
     }
@@ -52,24 +37,10 @@ pub(super) struct LineWriter<'a> {
     pub(super) page: &'a RowsAppender,
     pub(super) codec: Codec,
     pub(super) extractor: &'a mut Extractor,
-    pub(super) fields: &'a mut Encoder,
 }
 
 impl LineWriter<'_> {
-    /// Encodes the lines as columns of format 1, unless they should stay text.
-    pub(super) fn try_fields(
-        &mut self,
-        section: &mut OpenSection,
-        compressor: &mut Compressor,
-    ) -> Result<StoredLines, WriteError> {
-        let RowsAppender { lines, timestamps, .. } = self.page;
-        let encoded =
-            self.fields.encode(lines, timestamps, &mut section.shapes, self.codec, compressor, self.extractor)?;
-        let has_fields = encoded && round_trips(self.fields, &section.shapes, self.page);
-        Ok(if has_fields { StoredLines::Fields } else { StoredLines::Text })
-    }
-
-    /// The same in format 2.
+    /// Encodes the lines as columns, unless they should stay text.
     pub(super) fn try_shapes(
         &mut self,
         section: &mut OpenSection,
@@ -84,13 +55,11 @@ impl LineWriter<'_> {
     pub(super) fn put<W: Write>(
         &mut self,
         lines: &StoredLines,
-        section: &mut OpenSection,
         chunks: &mut ChunkWriter<'_, W>,
     ) -> Result<(), WriteError> {
         match lines {
             StoredLines::Text => self.put_text(chunks),
             StoredLines::DraftText => chunks.put_lines_quickly(self.codec, &self.page.lines.bytes),
-            StoredLines::Fields => self.put_fields(section, chunks),
             StoredLines::Shapes(shaped) => put_shapes(shaped, chunks),
         }
     }
@@ -112,17 +81,6 @@ impl LineWriter<'_> {
         }
         Ok(())
     }
-
-    fn put_fields<W: Write>(
-        &mut self,
-        section: &mut OpenSection,
-        chunks: &mut ChunkWriter<'_, W>,
-    ) -> Result<(), WriteError> {
-        chunks.put(Column::Fields, chunk_encoding::FIELDS, Codec::None, &self.fields.data)?;
-        section.heads.push(self.fields.head.clone());
-        self.fields.sketch(&self.page.lines, &mut section.sketches);
-        Ok(())
-    }
 }
 
 fn put_shapes<W: Write>(shaped: &EncodedLines, chunks: &mut ChunkWriter<'_, W>) -> Result<(), WriteError> {
@@ -133,13 +91,4 @@ fn put_shapes<W: Write>(shaped: &EncodedLines, chunks: &mut ChunkWriter<'_, W>) 
         }
     }
     shaped.payloads.iter().zip(0..).try_for_each(|(payload, number)| chunks.put_payload(number, payload))
-}
-
-/// Returns whether the columns restore the page's lines exactly. This ensures that an encoder bug cannot lose data.
-fn round_trips(encoded: &Encoder, shapes: &SectionShapes, page: &RowsAppender) -> bool {
-    let fields = PageFields::new(shapes, &encoded.head);
-    let data = Bytes::copy_from_slice(&encoded.data);
-    let all = Selection::all(page.timestamps.clone());
-    OpenPage::whole(fields, data, all.len(), page.lines.bytes.len() as u64)
-        .is_ok_and(|mut open| open.restores(&all, &page.lines))
 }

@@ -31,7 +31,7 @@ pub struct WriterOptions {
     pub text_filters: TextFilters,
     /// Whether to count rows by stream, minute and level.
     pub histogram: bool,
-    /// Whether to store structured lines as columns, with sketches of their values.
+    /// Whether to build sketches of values, and in format 2 to store lines as columns.
     pub fields: bool,
 }
 
@@ -48,6 +48,11 @@ impl WriterOptions {
     #[must_use]
     pub fn in_format(self, format: SegmentFormat) -> Self {
         Self { format, ..self }
+    }
+
+    /// Format 1 also has pages of columns, but they are only read.
+    pub(super) fn has_columns(&self) -> bool {
+        self.fields && self.format != SegmentFormat::V1
     }
 
     pub(super) fn is_complete(&self) -> bool {

@@ -7,6 +7,7 @@ use skald_model::{SegmentFormat, Timestamp};
 use super::{
     Arrivals, ObjectWriter,
     group::GroupWriter,
+    line_formats::is_structured,
     lines::{LineWriter, StoredLines},
     section::OpenSection,
 };
@@ -15,11 +16,10 @@ use crate::{
     chunk_encoding,
     chunks::{ChunkWriter, Stored},
     codec::Codec,
-    columns::write_format1::is_structured,
     error::WriteError,
     filter::FilterWriter,
     minutes,
-    page::{Chunk, Column, PageMeta},
+    page::{Chunk, Column, PAGE_PLAIN, PAGE_SHAPES, PageMeta},
 };
 
 /// Bytes of lines in a draft's page that follows one of structured lines. Such a page stays in a core's cache while it is
@@ -72,14 +72,14 @@ impl<W: Write> ObjectWriter<W> {
                 chunks: Vec::with_capacity(6 + page.metadata.columns().len()),
             },
         };
-        let mut writer = LineWriter { page, codec, extractor: &mut self.extractor, fields: &mut self.fields };
-        let uses_fields = self.options.fields && !section.is_draft;
+        let mut writer = LineWriter { page, codec, extractor: &mut self.extractor };
         // Columns are tried before the other chunks are written, because they also replace the line lengths.
-        let lines = match format {
-            SegmentFormat::V1 if uses_fields => writer.try_fields(section, chunks.compressor)?,
-            SegmentFormat::V2 if uses_fields => writer.try_shapes(section, chunks.compressor)?,
-            _ if section.is_draft && is_structured(&page.lines) => StoredLines::DraftText,
-            _ => StoredLines::Text,
+        let lines = if section.is_draft && is_structured(&page.lines) {
+            StoredLines::DraftText
+        } else if !section.is_draft && self.options.has_columns() {
+            writer.try_shapes(section, chunks.compressor)?
+        } else {
+            StoredLines::Text
         };
 
         match lines {
@@ -107,13 +107,13 @@ impl<W: Write> ObjectWriter<W> {
             if let Some(keys) = filters.as_deref_mut().and_then(FilterWriter::value_keys) {
                 keys.add((number, name), values, encoded, scratch);
             }
-            if uses_fields {
+            if self.options.fields && !section.is_draft {
                 section.sketches.add_metadata(number, values, encoded.0, scratch);
             }
             chunks.put_values(Column::Metadata(number), encoded, codec, scratch)?;
         }
         // The lines come last, so that a query that does not need them fetches one short range.
-        writer.put(&lines, section, &mut chunks)?;
+        writer.put(&lines, &mut chunks)?;
         Ok((lines, chunks.stored.chunks))
     }
 
@@ -149,7 +149,7 @@ fn page_meta(
         tmax: Timestamp(page.timestamps.iter().copied().max().unwrap_or_default()),
         first_stream: section.first_stream,
         last_stream: section.first_stream + page.runs.len() as u32 - 1,
-        encoding: lines.page_encoding(format),
+        encoding: if format == SegmentFormat::V1 { PAGE_PLAIN } else { PAGE_SHAPES },
         line_bytes: page.lines.bytes.len() as u64,
         head: lines.into_head(),
         chunks,

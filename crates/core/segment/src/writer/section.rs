@@ -7,7 +7,6 @@ use skald_model::{CommitVector, Labels, LineColumn, RowSums, Rows, Timestamp};
 
 use crate::{
     append::RowsAppender,
-    columns::SectionShapes,
     entry::{Level, SectionKey},
     error::WriteError,
     hasher::BuildSliceHasher,
@@ -41,10 +40,6 @@ pub(super) struct OpenSection {
     pub(super) stream_bytes: u64,
     pub(super) pages: Vec<PageMeta>,
     pub(super) keys: Vec<Arc<str>>,
-    /// Shapes of the lines in columnar pages.
-    pub(super) shapes: SectionShapes,
-    /// The head of each columnar page, for the index.
-    pub(super) heads: Vec<Vec<u8>>,
     pub(super) sketches: SketchWriter,
     pub(super) row_sums: RowSums,
     /// Number of chunks of metadata.
@@ -73,8 +68,6 @@ impl OpenSection {
             stream_bytes: 0,
             pages: Vec::new(),
             keys: Vec::new(),
-            shapes: SectionShapes::default(),
-            heads: Vec::new(),
             sketches: SketchWriter::default(),
             row_sums: RowSums::default(),
             metadata_chunks: 0,

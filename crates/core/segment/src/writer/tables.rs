@@ -39,8 +39,6 @@ impl<W: Write> ObjectWriter<W> {
             streams,
             mut pages,
             keys,
-            shapes,
-            heads,
             sketches,
             row_sums,
             ..
@@ -95,7 +93,6 @@ impl<W: Write> ObjectWriter<W> {
             settings,
             is_verbatim: is_verbatim && filters.is_some(),
             row_sums: row_sums.sized_for(streams.iter().map(|stream| stream.rows).sum()),
-            fields: (&shapes, &heads),
         };
         let region = index::encode_index(&tables, index_codec, &mut self.compressor)?;
         let Some(first) = streams.first() else { return Ok(()) };

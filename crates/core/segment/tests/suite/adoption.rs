@@ -1,7 +1,7 @@
 //! Complete flushed sections, and their copies in other objects.
 
 use bytes::Bytes;
-use skald_model::{Labels, Timestamp};
+use skald_model::{Labels, SegmentFormat, Timestamp};
 use skald_segment::*;
 
 use crate::support::*;
@@ -39,7 +39,7 @@ fn drafts_copies_and_complete_sections_share_an_object() {
         assert_eq!(index.is_complete(format(), Codec::default(), true), is_complete);
         assert_eq!(index.histogram().unwrap().is_some(), is_complete);
         let pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;
-        assert_eq!(pages[0].has_columns(), is_complete);
+        assert_eq!(pages[0].has_columns(), is_complete && format() != SegmentFormat::V1);
         assert!(
             !index.is_complete(format(), Codec::Lz4, true) && !index.is_complete(format(), Codec::default(), false)
         );
@@ -61,7 +61,7 @@ fn checksums_cover_every_byte_of_a_section() {
     }
 }
 
-in_both_formats!(pages_that_are_large_enough_end_with_their_service);
+#[test]
 fn pages_that_are_large_enough_end_with_their_service() {
     let services = [("a", 3000), ("b", 10), ("c", 3000), ("d", 10)];
     let object = write(

@@ -158,12 +158,20 @@ fn reseal_index(region: &mut [u8]) {
 
 in_both_formats!(hostile_tables_with_good_checksums_never_panic);
 fn hostile_tables_with_good_checksums_never_panic() {
-    let object = sample(Codec::None);
-    assert!(verify(&resealed(&object, 0, object[0])).faults.is_empty(), "resealing changes nothing by itself");
-    let tables = directory(&object).sections[0].index.start as usize..object.len();
+    change_each_byte_of_the_tables(&sample(Codec::None));
+}
+
+#[test]
+fn hostile_shapes_and_heads_of_format_1_never_panic() {
+    change_each_byte_of_the_tables(&Bytes::from_static(include_bytes!("../samples/format-1-uncompressed.seg")));
+}
+
+fn change_each_byte_of_the_tables(object: &Bytes) {
+    assert!(verify(&resealed(object, 0, object[0])).faults.is_empty(), "resealing changes nothing by itself");
+    let tables = directory(object).sections[0].index.start as usize..object.len();
     for at in tables {
         for value in [0, 1, 2, 0x7f, 0x80, 0xff, object[at].wrapping_add(1)] {
-            let _ = verify(&resealed(&object, at, value));
+            let _ = verify(&resealed(object, at, value));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Tests that the columnar pages of format 1 give every reader the same rows as text pages.
+//! Tests of the pages of format 1. Its columns are no longer written, so those pages come from stored samples.
 
 use std::sync::Arc;
 
@@ -12,9 +12,14 @@ use skald_segment::*;
 
 use crate::support::*;
 
-fn folded(batches: &[Rows], page_bytes: usize, fields: bool) -> Bytes {
-    let options = WriterOptions { page_bytes, fields, text_filters: TextFilters::Full, ..WriterOptions::default() };
-    let mut writer = ObjectWriter::new(Vec::new(), options.in_format(SegmentFormat::V1)).unwrap();
+/// 6000 [`structured_rows`] in six pages of columns.
+const PAGES: Bytes = Bytes::from_static(include_bytes!("../samples/format-1-pages.seg"));
+/// 3000 of them in one page.
+const PAGE: Bytes = Bytes::from_static(include_bytes!("../samples/format-1-page.seg"));
+
+fn folded(batches: &[Rows], page_bytes: usize, format: SegmentFormat) -> Bytes {
+    let options = WriterOptions { page_bytes, ..WriterOptions::complete(true) };
+    let mut writer = ObjectWriter::new(Vec::new(), options.in_format(format)).unwrap();
     writer.begin_section(key("fake"), Level::FOLDED, 1, sources()).unwrap();
     batches.iter().for_each(|rows| writer.push(rows).unwrap());
     writer.finish(None).unwrap().0.into()
@@ -53,11 +58,10 @@ fn columnar_pages(object: &Bytes) -> usize {
 #[test]
 fn columns_and_text_give_the_same_rows() {
     let rows = structured_rows(6000);
-    let [columns, text] = [true, false].map(|fields| folded(&[to_rows(&rows)], 40_000, fields));
+    let [columns, text] = [PAGES, folded(&[to_rows(&rows)], 40_000, SegmentFormat::V1)];
     let pages = index(&columns, &directory(&columns).sections[0]).pages().len();
     assert!(pages > 5 && columnar_pages(&columns) == pages, "{} of {pages}", columnar_pages(&columns));
     assert_eq!(columnar_pages(&text), 0);
-    assert!(columns.len() < text.len(), "{} for {}", columns.len(), text.len());
     assert!(verify(&columns).faults.is_empty());
     assert_eq!(read_all(&columns), rows);
     let (from, to) = (rows[700].timestamp, rows[3500].timestamp);
@@ -73,7 +77,7 @@ fn columns_and_text_give_the_same_rows() {
 
 #[test]
 fn absent_literals_skip_the_page() {
-    let object = folded(&[to_rows(&structured_rows(500))], 1 << 20, true);
+    let object = PAGE;
     let index = index(&object, &directory(&object).sections[0]);
     let all = index.streams().all();
     let times = TimeSet::union([(Timestamp::MIN, Timestamp::MAX)]);
@@ -98,7 +102,7 @@ fn a_search_of_text_restores_only_the_lines_that_it_finds() {
                 (0..1000).map(|i| row(app, i, 0, &line(first + i as u64, if i % 50 == 0 { "Stuck" } else { "well" }))),
             );
         }
-        let object = folded(&[to_rows(&rows)], 1 << 20, false);
+        let object = folded(&[to_rows(&rows)], 1 << 20, SegmentFormat::V1);
         let index = index(&object, &directory(&object).sections[0]);
         let times = TimeSet::union([(Timestamp(100), Timestamp(901))]);
         let page = plan_streams(&index, &[0, 2].into_iter().collect(), &times, &Columns::ALL).pages.remove(0);
@@ -116,24 +120,6 @@ fn a_search_of_text_restores_only_the_lines_that_it_finds() {
 }
 
 #[test]
-fn access_logs_get_columns_with_more_text_than_other_formats() {
-    // The address takes 4 bytes, and 12 random letters take about 7.
-    for (protocol, letters, has_columns) in [("HTTP/1.1", 12, true), ("HTTP/1.1", 60, false), ("other", 12, false)] {
-        let rows = (0..2000).map(|i| {
-            let random = |salt: i64| xxhash_rust::xxh3::xxh3_64(&(i * 100 + salt).to_le_bytes());
-            let address = std::net::Ipv4Addr::from(random(0) as u32);
-            let path: String = (1..=letters).map(|salt| char::from(b'g' + (random(salt) % 20) as u8)).collect();
-            row("a", i, 0, &format!(r#"{address} - - "GET /{path} {protocol}" 200"#))
-        });
-        let object = folded(&[to_rows(&rows.collect::<Vec<_>>())], 1 << 20, true);
-        let index = index(&object, &directory(&object).sections[0]);
-        let times = TimeSet::union([(Timestamp::MIN, Timestamp::MAX)]);
-        let page = plan_streams(&index, &(0..1).into(), &times, &Columns::ALL).pages.remove(0);
-        assert_eq!(page.has_columns(), has_columns, "{protocol} {letters}");
-    }
-}
-
-#[test]
 fn prose_does_not_share_a_page_with_structured_lines() {
     let mut rows = Vec::new();
     for app in ["a", "b", "c"] {
@@ -142,8 +128,8 @@ fn prose_does_not_share_a_page_with_structured_lines() {
             _ => row(app, i, 0, &format!(r#"{{"order":{i},"total":{}}}"#, i * i % 977)),
         }));
     }
-    let object = folded(&[to_rows(&rows)], 1 << 20, true);
-    assert_eq!(columnar_pages(&object), 2);
+    let object = folded(&[to_rows(&rows)], 1 << 20, SegmentFormat::V2);
+    assert_eq!(index(&object, &directory(&object).sections[0]).pages().len(), 3);
     assert_eq!(read_all(&object), rows);
 }
 
@@ -156,15 +142,9 @@ fn a_large_page_ends_before_the_text_of_another_program() {
             _ => row(app, i, 0, &format!("{i} - the order {} is paid in full", i * i % 977)),
         }));
     }
-    let object = folded(&[to_rows(&rows)], 1 << 20, true);
+    let object = folded(&[to_rows(&rows)], 1 << 20, SegmentFormat::V2);
     let index = index(&object, &directory(&object).sections[0]);
     assert_eq!(index.pages().iter().map(|page| page.rows).collect::<Vec<_>>(), [8000, 4000]);
-    assert_eq!(columnar_pages(&object), 2);
-}
-
-#[test]
-fn drafts_stay_text() {
-    assert_eq!(columnar_pages(&draft(&structured_rows(500))), 0);
 }
 
 #[test]
@@ -183,8 +163,7 @@ fn only_structured_lines_get_small_flushed_pages() {
 
 #[test]
 fn damage_costs_its_page_and_is_named() {
-    let rows = structured_rows(2000);
-    let object = folded(&[to_rows(&rows)], 40_000, true);
+    let object = PAGES;
     let chunk_of = |page: &PageMeta| page.chunks.iter().find(|chunk| chunk.column == Column::Fields).copied().unwrap();
     let entry = &directory(&object).sections[0];
     let chunk = chunk_of(&index(&object, entry).pages()[1]);
@@ -202,7 +181,7 @@ proptest! {
     fn any_rows_come_back(rows in arbitrary_rows(120), page_bytes in 1usize..3000) {
         let sorted = reference_sort(rows);
         prop_assume!(!sorted.is_empty());
-        let object = folded(&[to_rows(&sorted)], page_bytes, true);
+        let object = folded(&[to_rows(&sorted)], page_bytes, SegmentFormat::V1);
         prop_assert_eq!(&read_all(&object), &sorted);
         prop_assert!(verify(&object).faults.is_empty());
     }
@@ -234,7 +213,7 @@ impl FieldReader for ByStatus {
 #[test]
 fn rows_are_grouped_by_one_column_without_fetching_the_others() {
     let rows = structured_rows(3000);
-    let object = folded(&[to_rows(&rows)], 1 << 20, true);
+    let object = PAGE;
     let index = index(&object, &directory(&object).sections[0]);
     let (from, to) = (Timestamp(rows[100].timestamp), Timestamp(rows[2000].timestamp));
     let page = plan_read(&index, &|_| true, from, to, &Columns::ALL).pages.remove(0);

@@ -68,20 +68,8 @@ fn columnar_rows() -> Rows {
 }
 
 #[test]
-fn the_documented_columns_are_written_and_read() {
-    let options = WriterOptions {
-        codec: Codec::None,
-        fields: true,
-        ..WriterOptions::default().in_format(skald_model::SegmentFormat::V1)
-    };
-    let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
-    let key = SectionKey { window_start: Timestamp(0), window_len: 7_200_000_000_000, ..key("fake") };
-    writer.begin_section(key, Level::FOLDED, 5, sources()).unwrap();
-    writer.push(&columnar_rows()).unwrap();
-    let object = writer.finish(None).unwrap().0;
-    let stored = documented("## Sample of columns");
-    assert!(stored == object, "the sample in {DOCUMENT} should be\n{}", dump(&object));
-    let stored = Bytes::from(stored);
+fn the_documented_columns_are_read() {
+    let stored = Bytes::from(documented("## Sample of columns"));
     assert!(verify(&stored).faults.is_empty());
     assert_eq!(read_all(&stored), from_rows(&columnar_rows()));
 }

@@ -76,7 +76,7 @@ fn cells_match_row_counts() {
     assert_eq!((histogram.groups(), histogram.levels().len()), (12, 3));
 }
 
-in_both_formats!(many_small_streams_share_the_cells_of_their_service);
+#[test]
 fn many_small_streams_share_the_cells_of_their_service() {
     let rows = sample(3, 400, 20);
     let histogram = check(&rows);
@@ -84,7 +84,7 @@ fn many_small_streams_share_the_cells_of_their_service() {
     assert_eq!(groups, [0..400, 400..800, 800..1200]);
 }
 
-in_both_formats!(a_minute_ends_with_its_last_instant);
+#[test]
 fn a_minute_ends_with_its_last_instant() {
     let cases = [(0, 0), (1, 1), (MINUTE, 1), (MINUTE + 1, 2), (-1, 0), (-MINUTE, -1), (1 - MINUTE, 0)];
     for (timestamp, minute) in cases {
@@ -106,7 +106,7 @@ fn a_damaged_histogram_costs_nothing_else() {
     assert_eq!(read_all(&damaged), rows);
 }
 
-in_both_formats!(too_many_levels_give_no_histogram);
+#[test]
 fn too_many_levels_give_no_histogram() {
     let mut rows = sample(1, 1, 100);
     for (i, row) in rows.iter_mut().enumerate() {

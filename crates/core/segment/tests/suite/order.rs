@@ -77,7 +77,7 @@ proptest! {
     }
 }
 
-in_both_formats!(a_thousand_lines_of_one_instant_keep_their_order);
+#[test]
 /// A thousand lines share one timestamp. Each of three replicas lacks some and received the rest in its own order.
 fn a_thousand_lines_of_one_instant_keep_their_order() {
     let all: Vec<Row> = (0..1000u64).map(|i| row("a", 7, 500 + i, &format!("line {}", (i * 7919) % 1000))).collect();

@@ -67,7 +67,7 @@ proptest! {
     }
 }
 
-in_both_formats!(sections_stay_separate_and_empty_ones_are_omitted);
+#[test]
 fn sections_stay_separate_and_empty_ones_are_omitted() {
     let (a, b) = (to_rows(&[row("a", 1, 0, "one")]), to_rows(&[row("a", 1, 0, "two")]));
     let object = write_sections(&[("t1", &[a]), ("t2", &[Rows::default()]), ("t3", &[b])], defaults());
@@ -165,7 +165,7 @@ fn pages_and_index_follow_values_and_not_metadata_keys() {
     }
 }
 
-in_both_formats!(invalid_rows_are_rejected);
+#[test]
 fn invalid_rows_are_rejected() {
     let narrow = SectionKey { window_start: Timestamp(0), window_len: 100, ..key("fake") };
     let cases: &[(&[Row], &str)] = &[

@@ -83,18 +83,25 @@ fn check_requests(object: &Bytes, rows: usize) {
     assert_eq!(found[&METADATA].1, of(|i| ["7ms", "1.5s"][i % 2].into()));
 }
 
-in_both_formats!(heads_and_sketches_have_all_values);
+#[test]
 fn heads_and_sketches_have_all_values() {
     check_requests(&folded((0..30_000).map(request), 64 << 10), 30_000);
 }
 
-in_both_formats!(plain_text_has_sketches_only_if_it_has_keys);
+#[test]
 fn plain_text_has_sketches_only_if_it_has_keys() {
     for (before, has_sketches) in [("id=", true), ("id ", false)] {
         let line = |i: usize| format!("request {i} has the {before}{}", identifier(i));
         let object = folded((0..30_000).map(|i| row("a", i as i64, 0, &line(i))), 1 << 20);
         assert_eq!(sketches_chunk(&object).is_some(), has_sketches, "{before}");
     }
+}
+
+#[test]
+fn text_pages_of_format_1_have_the_sketches_of_their_metadata() {
+    FORMAT.set(skald_model::SegmentFormat::V1);
+    let with_id = |i| Row { metadata: vec![("id".into(), identifier(i).into())], ..request(i) };
+    assert!(sketches_chunk(&folded((0..30_000).map(with_id), 1 << 20)).is_some());
 }
 
 /// The sample was written by commit `e54d227`.
@@ -105,7 +112,7 @@ fn stored_sketches_can_be_read() {
     assert_eq!(read_all(&object), (0..2200).map(request).collect::<Vec<_>>());
 }
 
-in_both_formats!(sketches_take_at_most_a_64th_of_a_section);
+#[test]
 fn sketches_take_at_most_a_64th_of_a_section() {
     let wide: fn(usize) -> Row = |i| {
         let number = |key: usize| xxh3_64(&(i * 40 + key).to_le_bytes()) % 900;
@@ -124,7 +131,7 @@ fn sketches_take_at_most_a_64th_of_a_section() {
     assert!(with_sketches >= 2);
 }
 
-in_both_formats!(the_pages_of_damaged_sketches_are_left_to_be_read);
+#[test]
 fn the_pages_of_damaged_sketches_are_left_to_be_read() {
     let mut object = folded((0..30_000).map(request), 64 << 10).to_vec();
     let sound = Bytes::from(object.clone());

@@ -1,4 +1,4 @@
-//! Tests that the stored objects of format 2 stay readable. Together they have each encoding and block.
+//! Tests that stored objects stay readable. Together they have each encoding and block.
 //!
 //! They are never written again: a test that fails here shows that a reader no longer understands data in buckets.
 
@@ -32,13 +32,22 @@ const STREAMS: &[u8] = include_bytes!("../samples/format-2-streams.seg");
 /// The summary of [`STREAMS`], for the object key `seg/streams`.
 const SUMMARY: &[u8] = include_bytes!("../samples/format-2-streams.sum");
 
+/// Like [`LINES`], as columns of format 1. Commit `a8fe0a6f` wrote all samples of that format.
+const LINES_1: &[u8] = include_bytes!("../samples/format-1-lines.seg");
+
 /// Each object, and the [`digest`] of the rows that its writer was given.
-const OBJECTS: [(&[u8], u64); 5] = [
+const OBJECTS: [(&[u8], u64); 11] = [
     (LINES, 0x471a_db01_d076_4a96),
     (WITH_METADATA, 0x7ce8_e760_33f2_1e1f),
     (FLUSHED, 0x7f40_6017_f091_52da),
     (SKETCHED, 0x8c73_e3d5_d85a_7283),
     (STREAMS, 0x2c03_4cf9_9367_b747),
+    (LINES_1, 0x5203_8755_435e_c006),
+    (include_bytes!("../samples/format-1-pages.seg"), 0xa997_d7ff_6f10_70e6),
+    (include_bytes!("../samples/format-1-page.seg"), 0x6b27_64f6_ec03_5f50),
+    (include_bytes!("../samples/format-1-uncompressed.seg"), 0x546d_0e5f_bddd_10be),
+    (include_bytes!("../samples/format-1-forms.seg"), 0x83de_db0d_4449_7291),
+    (include_bytes!("../samples/format-1-programs.seg"), 0x2a9c_634a_76a0_6059),
 ];
 
 /// A stored section with all its rows.
@@ -117,13 +126,13 @@ fn the_rows_are_those_that_were_written() {
 #[test]
 fn searches_in_columns_agree_with_the_lines() {
     let mut searched = 0;
-    for section in Section::all(LINES) {
+    for section in [LINES, LINES_1].into_iter().flat_map(Section::all) {
         for page in section.pages.iter().filter(|page| page.has_columns()) {
             check_searches(&section.object, page, section.rows_of(page), searched, 60);
             searched += 1;
         }
     }
-    assert_eq!(searched, 16);
+    assert_eq!(searched, 16 + 17);
 }
 
 /// Returns a line whose members have each type of column, in a varying order and number.

@@ -27,7 +27,7 @@ pub struct CompactorConfig {
     /// stay readable.
     pub field_columns: bool,
     /// Default `0`. Ingesters and compactors write this segment format: `1` or `2`, or `0` for the newest, which is
-    /// `2`. Every process reads both.
+    /// `2`. Every process reads both. Format 1 stores lines as text.
     pub segment_format: u32,
 }
 

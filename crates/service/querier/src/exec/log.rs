@@ -5,7 +5,8 @@
 
 use std::sync::Arc;
 
-use skald_logql::{LogEntries, LogEvaluator, LogExpr, LogParams};
+use skald_logql::LogExpr;
+use skald_logql_engine::{LogEntries, LogEvaluator, LogParams};
 use skald_server::TimeSlice;
 use skald_wire::{pb, task::LogTask};
 

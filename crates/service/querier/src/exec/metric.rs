@@ -7,7 +7,8 @@ mod selectors;
 
 use std::{num::NonZeroUsize, sync::Arc};
 
-use skald_logql::{EncodedSeries, Expr, MetricEvaluator, MetricParams, MetricResult};
+use skald_logql::Expr;
+use skald_logql_engine::{EncodedSeries, MetricEvaluator, MetricParams, MetricResult};
 use skald_model::StreamRange;
 use skald_server::TimeSlice;
 use skald_wire::{

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skald_logql::{LogParams, eval::Picker};
+use skald_logql_engine::{LogParams, eval::Picker};
 use skald_server::TimeSlice;
 use skald_wire::{pb, task::PickTask};
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use skald_copies::{Overlaps, RetryFilter};
-use skald_logql::RowCounts;
+use skald_logql_engine::RowCounts;
 use skald_model::{GroupedRows, Labels, Rows, RowsBuilder, Timestamp};
 use skald_planner::Counter;
 use skald_segment::{Columns, Histogram, Matching, RowSource, Streams, merge};

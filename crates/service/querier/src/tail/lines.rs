@@ -2,7 +2,8 @@
 
 use std::collections::HashSet;
 
-use skald_logql::{Budget, LogEntries, LogEntry, LogEvaluator, LogExpr, LogParams};
+use skald_logql::{Budget, LogExpr};
+use skald_logql_engine::{LogEntries, LogEntry, LogEvaluator, LogParams};
 use skald_model::{Direction, Rows, Timestamp};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 

@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use skald_http_formats::json;
-use skald_logql::{LogEntry, demoted};
+use skald_logql::demoted;
+use skald_logql_engine::LogEntry;
 use skald_model::Labels;
 
 use super::cursor::Cursor;

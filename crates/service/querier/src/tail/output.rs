@@ -4,7 +4,8 @@ use std::{collections::HashSet, sync::Arc};
 
 use parking_lot::Mutex;
 use skald_limits::Limits;
-use skald_logql::{Budget, LogEntries, LogExpr};
+use skald_logql::{Budget, LogExpr};
+use skald_logql_engine::LogEntries;
 use skald_model::{Rows, TenantId, Timestamp};
 use tokio::sync::mpsc;
 

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use futures::FutureExt;
-use skald_logql::LogEntries;
+use skald_logql_engine::LogEntries;
 use skald_model::{Direction, TenantId};
 use skald_wire::task::{LogTask, requested_range};
 

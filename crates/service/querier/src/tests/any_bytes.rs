@@ -1,7 +1,8 @@
 //! Lines and metadata with arbitrary bytes. Queries over memory, flushed and folded objects must agree with row-by-row
 //! evaluation.
 
-use skald_logql::{LogEntries, Pipeline, parse_log_selector};
+use skald_logql::{Pipeline, parse_log_selector};
+use skald_logql_engine::LogEntries;
 use skald_model::Timestamp;
 use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
 

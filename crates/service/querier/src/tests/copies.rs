@@ -89,7 +89,7 @@ async fn rows_without_copies_are_counted_in_indexes() {
     }
 }
 
-in_both_formats!(an_answer_that_is_too_large_to_receive_in_advance_is_merged_by_its_times);
+#[tokio::test]
 async fn an_answer_that_is_too_large_to_receive_in_advance_is_merged_by_its_times() {
     let line = "x".repeat(90_000);
     let long = (1..=100).map(|i| (row("a", WINDOW + i, 0, &line), vec![Memory(0)]));

@@ -16,7 +16,7 @@ async fn damage(world: &World, divisor: usize) -> (String, Bytes) {
     (key, intact)
 }
 
-in_both_formats!(the_other_replica_answers_unless_an_ingester_is_silent);
+#[tokio::test]
 async fn the_other_replica_answers_unless_an_ingester_is_silent() {
     for divisor in [1, 4] {
         let world = World::new(&rows(|_| vec![Location::Flushed(0), Location::Flushed(1)])).await;
@@ -42,7 +42,7 @@ async fn bad_bytes_leave_the_cache_when_the_object_is_intact() {
     }
 }
 
-in_both_formats!(lost_rows_fail_the_query_and_bypass_the_results_cache);
+#[tokio::test]
 async fn lost_rows_fail_the_query_and_bypass_the_results_cache() {
     let world = World::new(&rows(|_| vec![Location::Folded])).await;
     world.gateway_reports_lost_rows("gone");
@@ -53,7 +53,7 @@ async fn lost_rows_fail_the_query_and_bypass_the_results_cache() {
     assert!(matches!(outcome, Outcome::Freshness(pb::FreshnessOutcome { rows_in_memory: true, .. })), "{outcome:?}");
 }
 
-in_both_formats!(an_object_that_is_not_served_is_avoided_or_named);
+#[tokio::test]
 async fn an_object_that_is_not_served_is_avoided_or_named() {
     let refuse = async |world: &World| {
         let key = world.bucket.list("", None, 1).await.unwrap().remove(0).key;

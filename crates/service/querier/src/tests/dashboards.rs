@@ -25,7 +25,7 @@ fn identifier(number: u64) -> String {
     format!("{:032x}", u128::from(number).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835))
 }
 
-in_both_formats!(each_row_is_read_at_most_once_and_in_the_cheapest_form);
+#[tokio::test]
 async fn each_row_is_read_at_most_once_and_in_the_cheapest_form() {
     let world = folded(|i| format!(r#"{{"status":{},"took":{i}}}"#, if i.is_multiple_of(4) { 500 } else { 200 })).await;
     // The value, the rows counted in indexes, the rows read, and whether most of these came from columns.
@@ -48,7 +48,7 @@ async fn each_row_is_read_at_most_once_and_in_the_cheapest_form() {
     }
 }
 
-in_both_formats!(a_field_prunes_like_a_line_filter_unless_an_escape_may_hide_it);
+#[tokio::test]
 async fn a_field_prunes_like_a_line_filter_unless_an_escape_may_hide_it() {
     // Smaller pages have no text filters. The escapes hide no identifier.
     let padding = r"text \u003c\n".repeat(400);
@@ -63,7 +63,7 @@ async fn a_field_prunes_like_a_line_filter_unless_an_escape_may_hide_it() {
     assert_eq!(run_query(&escaped, &by_field, INSTANT).await.0, expect);
 }
 
-in_both_formats!(metadata_with_the_name_of_a_field_keeps_only_its_own_pages);
+#[tokio::test]
 async fn metadata_with_the_name_of_a_field_keeps_only_its_own_pages() {
     let mut rows = Vec::new();
     for i in 1..=ROWS {
@@ -77,7 +77,7 @@ async fn metadata_with_the_name_of_a_field_keeps_only_its_own_pages() {
     assert!(stats.pages_skipped_by_text > ROWS / 2, "{stats:?}");
 }
 
-in_both_formats!(a_stream_label_that_keep_has_removed_still_renames_a_field);
+#[tokio::test]
 async fn a_stream_label_that_keep_has_removed_still_renames_a_field() {
     let world = folded(|_| r#"{"app":"inner","_entry":"x"}"#.to_owned()).await;
     for parser in ["json", "json app", "fields", "unpack", "regexp `(?P<app>inner)`"] {
@@ -89,7 +89,7 @@ async fn a_stream_label_that_keep_has_removed_still_renames_a_field() {
     }
 }
 
-in_both_formats!(a_line_that_is_cut_after_its_address_passes_ip_in_every_kind_of_query);
+#[tokio::test]
 async fn a_line_that_is_cut_after_its_address_passes_ip_in_every_kind_of_query() {
     let world = folded(|i| format!(r#"{{"n":{i},"a":"10.0.0.{i}","b":"{}"#, if i == 9 { "cut" } else { "\"}" })).await;
     let stages = "| json | a=ip(`10.0.0.1`)";

@@ -5,7 +5,8 @@ mod data;
 use std::collections::BTreeMap;
 
 use skald_limits::{Limits, Period, StreamRetention};
-use skald_logql::{EncodedSeries, Expr, LogEntries, MetricParams, demoted::Listing, plan::Distribution};
+use skald_logql::{Expr, demoted::Listing};
+use skald_logql_engine::{EncodedSeries, LogEntries, MetricParams, plan::Distribution};
 use skald_model::{DEMOTED_VALUE, Timestamp};
 use skald_retention::Retention;
 use skald_wire::{

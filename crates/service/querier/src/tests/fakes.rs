@@ -19,7 +19,7 @@ use prometheus_client::registry::Registry;
 use skald_blob::{BlobStore, FaultStore, MemoryStore};
 use skald_cache::{MemoryCache, MemoryConfig};
 use skald_config::LimitsHandle;
-use skald_logql::{LogEntries, LogEntry};
+use skald_logql_engine::{LogEntries, LogEntry};
 use skald_memory::Memory;
 use skald_model::{
     CommitVector, DEMOTED_VALUE, Labels, Rows, RowsBuilder, SegmentFormat, TenantId, Timestamp, Writer, imported,
@@ -218,10 +218,6 @@ impl World {
 
     pub(super) fn revive(&self, ingester: usize) {
         *self.ingesters[ingester].mode.lock() = Mode::Alive;
-    }
-
-    pub(super) fn refuse_searches(&self, ingester: usize) {
-        *self.ingesters[ingester].mode.lock() = Mode::RefusesSearches;
     }
 
     pub(super) fn misread_names(&self, ingester: usize) {

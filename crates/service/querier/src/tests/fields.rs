@@ -93,7 +93,7 @@ async fn columns_text_and_memory_give_the_same_answer() {
     }
 }
 
-in_both_formats!(log_queries_find_the_same_lines_before_and_after_a_delete_request);
+#[tokio::test]
 async fn log_queries_find_the_same_lines_before_and_after_a_delete_request() {
     let (in_memory, others) = worlds().await;
     let stages = [

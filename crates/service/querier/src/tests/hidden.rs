@@ -17,7 +17,7 @@ use crate::{
     snapshot::{Storage, cache_validators},
 };
 
-in_both_formats!(deleted_rows_are_hidden_and_the_limit_is_filled_with_others);
+#[tokio::test]
 async fn deleted_rows_are_hidden_and_the_limit_is_filled_with_others() {
     let rows = rows(mixed_locations);
     let world = World::new(&rows).await;
@@ -121,7 +121,7 @@ async fn emptied_streams_leave_listings_and_deleted_rows_leave_statistics() {
     }
 }
 
-in_both_formats!(ranges_and_offsets_end_at_the_lookback);
+#[tokio::test]
 async fn ranges_and_offsets_end_at_the_lookback() {
     let rows = rows(mixed_locations);
     let world = World::new(&rows).await;

@@ -41,7 +41,7 @@ pub(super) async fn pattern_count(world: &World) -> f64 {
     }
 }
 
-in_both_formats!(pushed_copies_of_imported_lines_are_hidden);
+#[tokio::test]
 async fn pushed_copies_of_imported_lines_are_hidden() {
     let layouts: [fn(usize) -> Vec<Location>; 4] =
         [|_| vec![Location::Memory(0)], |_| vec![Location::Flushed(1)], |_| vec![Location::Folded], mixed_locations];

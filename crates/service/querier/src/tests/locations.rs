@@ -69,7 +69,7 @@ async fn equal_timestamps_keep_the_order_of_arrival() {
     }
 }
 
-in_both_formats!(freshness_follows_commits_and_memory);
+#[tokio::test]
 async fn freshness_follows_commits_and_memory() {
     async fn fresh(world: &World) -> (u64, bool) {
         let task = pb::FreshnessTask { from_ns: WINDOW, to_ns: WINDOW + 14_400 * SECOND, ..Default::default() };
@@ -127,7 +127,7 @@ async fn streams_are_exact_and_duplicates_count_once() {
     }
 }
 
-in_both_formats!(other_tenants_see_nothing);
+#[tokio::test]
 async fn other_tenants_see_nothing() {
     let world = World::new(&rows(|_| vec![Location::Folded])).await;
     assert_eq!(fakes::shown_of(world.run_as("other", Task::Log(log_task(false, 100))).await), []);

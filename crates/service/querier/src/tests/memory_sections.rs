@@ -33,7 +33,7 @@ async fn every_kind_of_query_has_each_row_once() {
     }
 }
 
-in_both_formats!(rows_that_are_only_in_a_dropped_section_are_sent_instead);
+#[tokio::test]
 async fn rows_that_are_only_in_a_dropped_section_are_sent_instead() {
     let world = World::new(&rows(|_| vec![Location::Memory(0)])).await;
     world.encode_memory(0, UNFLUSHED, Reads::FailAfter(2));
@@ -58,14 +58,14 @@ async fn sections_are_counted_sharded_and_cached_like_stored_ones() {
     assert!(matches!(&outcome, Outcome::Shards(shards) if shards.streams.len() == 3), "{outcome:?}");
 }
 
-in_both_formats!(sections_whose_flush_is_in_the_view_are_skipped);
+#[tokio::test]
 async fn sections_whose_flush_is_in_the_view_are_skipped() {
     let world = World::new(&rows(|_| vec![Location::Memory(0), Location::Flushed(0)])).await;
     world.encode_memory(0, 1, Reads::Succeed);
     assert_eq!((count(&world).await, world.section_reads(0)), (1_400.0, 0));
 }
 
-in_both_formats!(pending_and_finished_deletes_hide_rows_in_sections);
+#[tokio::test]
 async fn pending_and_finished_deletes_hide_rows_in_sections() {
     let world = World::new(&rows(|_| vec![Location::Memory(0)])).await;
     world.encode_memory(0, UNFLUSHED, Reads::Succeed);

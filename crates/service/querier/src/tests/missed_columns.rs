@@ -8,7 +8,7 @@ use super::{
     lines, log_task,
 };
 
-in_both_formats!(the_task_is_repeated_with_whole_pages_and_counted);
+#[tokio::test]
 async fn the_task_is_repeated_with_whole_pages_and_counted() {
     PAGE_BYTES.set(16 << 10);
     let line = |i: u64| format!(r#"{{"status":{},"took":{}}}"#, [200, 404, 500][i as usize % 3], i * 7919 % 1009);

@@ -94,7 +94,7 @@ async fn an_ingester_lost_in_the_middle_is_left_out_once() {
     assert_eq!(error(&world, Task::Log(log_task(false, 5_000))).await.0, 500);
 }
 
-in_both_formats!(a_vanished_object_means_a_new_view);
+#[tokio::test]
 async fn a_vanished_object_means_a_new_view() {
     let rows = rows(|_| vec![Location::Folded]);
     let world = World::new(&rows).await;
@@ -106,7 +106,7 @@ async fn a_vanished_object_means_a_new_view() {
     assert_eq!(error(&world, Task::Log(log_task(false, 100))).await.0, 500);
 }
 
-in_both_formats!(lagging_gateway_catches_up_to_the_commit_vector);
+#[tokio::test]
 async fn lagging_gateway_catches_up_to_the_commit_vector() {
     let rows = rows(|_| vec![Location::Flushed(0), Location::Flushed(1)]);
     let world = World::new(&rows).await;

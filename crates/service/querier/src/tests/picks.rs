@@ -1,12 +1,12 @@
 //! Pick tasks over rows with copies in all locations.
 
-use skald_logql::LogEntries;
+use skald_logql_engine::LogEntries;
 use skald_model::Labels;
 use skald_wire::pb::pick_task::Pick;
 
 use super::*;
 
-in_both_formats!(picks_see_each_row_once_with_its_arrival);
+#[tokio::test]
 async fn picks_see_each_row_once_with_its_arrival() {
     let stored = (0..70).map(|i| (row("a", WINDOW, i as u64 + 1, &format!("n={i}")), mixed_locations(i)));
     let world = World::new(&stored.collect::<Vec<_>>()).await;

@@ -10,7 +10,7 @@ use super::{
     lines, log_task, mixed_locations, rows,
 };
 
-in_both_formats!(a_query_beyond_its_memory_fails_alone);
+#[tokio::test]
 async fn a_query_beyond_its_memory_fails_alone() {
     let allow = |world: &World, max_query_memory: ByteSize| {
         let limits = Limits { max_query_memory, ..Limits::default() };

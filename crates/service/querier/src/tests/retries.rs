@@ -49,7 +49,7 @@ fn locations() -> impl Iterator<Item = (Location, Location)> {
     pairs.filter(|pair| *pair != (Folded, Folded))
 }
 
-in_both_formats!(lines_are_returned_and_counted_once);
+#[tokio::test]
 async fn lines_are_returned_and_counted_once() {
     for (plain, altered) in locations() {
         for alter in [demote, shard] {
@@ -66,7 +66,7 @@ async fn lines_are_returned_and_counted_once() {
     }
 }
 
-in_both_formats!(statistics_are_those_of_the_pushed_streams);
+#[tokio::test]
 async fn statistics_are_those_of_the_pushed_streams() {
     for (plain, altered) in locations() {
         let [all, once] = stored(plain, altered, demote);
@@ -78,7 +78,7 @@ async fn statistics_are_those_of_the_pushed_streams() {
     }
 }
 
-in_both_formats!(stored_shard_labels_can_be_selected);
+#[tokio::test]
 async fn stored_shard_labels_can_be_selected() {
     let [all, _] = stored(Location::Memory(0), Location::Folded, shard);
     let world = World::new(&all).await;
@@ -88,7 +88,7 @@ async fn stored_shard_labels_can_be_selected() {
     }
 }
 
-in_both_formats!(the_shards_of_a_large_query_keep_variants_together);
+#[tokio::test]
 async fn the_shards_of_a_large_query_keep_variants_together() {
     let [all, _] = stored(Location::Folded, Location::Flushed(0), demote);
     let world = World::new(&all).await;
@@ -107,7 +107,7 @@ async fn the_shards_of_a_large_query_keep_variants_together() {
     assert_eq!(sum, LINES as f64);
 }
 
-in_both_formats!(one_attempt_is_enough);
+#[tokio::test]
 /// An attempt is not repeated without an executor, so it shows whether the first plan was right.
 async fn one_attempt_is_enough() {
     let end_ns = ALL.end - 1;

@@ -46,7 +46,7 @@ async fn counted(world: &World, task: pb::SurveyTask) -> (u64, BTreeMap<(String,
     (counts.lines, lines)
 }
 
-in_both_formats!(chosen_values_have_the_counts_that_all_values_have);
+#[tokio::test]
 async fn chosen_values_have_the_counts_that_all_values_have() {
     let nested = [("cmd_db", "a"), ("cmd_db", "é"), ("cmd_db", "later"), ("cmd_db", "pair"), ("cmd_lock_mode", "w")];
     let flat = [("cmd_k5", ""), ("took", ""), ("ok", "true"), ("note", "x"), ("app", "a"), ("app_extracted", "a")];
@@ -70,7 +70,7 @@ async fn chosen_values_have_the_counts_that_all_values_have() {
     }
 }
 
-in_both_formats!(a_ratio_reads_that_part_of_the_pages_and_scales_its_counts);
+#[tokio::test]
 async fn a_ratio_reads_that_part_of_the_pages_and_scales_its_counts() {
     let line: LineOf =
         |i| ("a", format!("u={} t={}ms", ["ada", "bob", "bob", "bob"][i % 4], xxh3_64(&i.to_le_bytes())));

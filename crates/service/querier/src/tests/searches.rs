@@ -80,10 +80,9 @@ async fn without_metadata_a_search_reads_what_a_line_filter_reads() {
     );
 }
 
-in_both_formats!(copies_are_found_once_even_with_an_ingester_that_lacks_the_stage);
-async fn copies_are_found_once_even_with_an_ingester_that_lacks_the_stage() {
+#[tokio::test]
+async fn copies_are_found_once() {
     let world = world(true, mixed_locations).await;
-    (0..3).for_each(|ingester| world.refuse_searches(ingester));
     for (text, expect) in cases() {
         assert_eq!(found(&world, &format!("| search `{text}`")).await.0, expect, "{text}");
     }
@@ -105,7 +104,7 @@ fn order(i: usize) -> Row {
     Row { metadata: Some(metadata), ..row("a", WINDOW + i as i64 * SECOND, 4 * i as u64, &line) }
 }
 
-in_both_formats!(a_field_is_found_by_its_own_name_wherever_rows_are_and_with_old_ingesters);
+#[tokio::test]
 async fn a_field_is_found_by_its_own_name_wherever_rows_are_and_with_old_ingesters() {
     PAGE_BYTES.set(16 << 10);
     let all: [fn(usize) -> Vec<Location>; 2] = [|_| vec![Location::Folded], mixed_locations];
@@ -132,7 +131,7 @@ async fn a_field_is_found_by_its_own_name_wherever_rows_are_and_with_old_ingeste
     }
 }
 
-in_both_formats!(a_word_may_be_in_a_column_that_no_label_filter_reads);
+#[tokio::test]
 async fn a_word_may_be_in_a_column_that_no_label_filter_reads() {
     PAGE_BYTES.set(1 << 20);
     let rows = (0..600).map(|i| {

@@ -41,7 +41,7 @@ fn job(i: u64, n: u64) -> String {
     format!("ts={} msg=\"{}\" took={}ms v=2", 1_700_000_000 + i, ["job done", "job failed"][i as usize % 2], n % 90_000)
 }
 
-in_both_formats!(rows_that_differ_only_in_numbers_are_one_example);
+#[tokio::test]
 async fn rows_that_differ_only_in_numbers_are_one_example() {
     let found = examples(&rows(job, 0), Location::Folded, SELECTED).await;
     let mut counts = BTreeMap::<&str, u32>::new();
@@ -52,7 +52,7 @@ async fn rows_that_differ_only_in_numbers_are_one_example() {
     assert_eq!(found.len(), 6, "one for each message and level");
 }
 
-in_both_formats!(skeletons_fit_the_lines_that_they_count);
+#[tokio::test]
 async fn skeletons_fit_the_lines_that_they_count() {
     let generators: [Generator; 6] = [job, request, prose, message, nested, containers];
     for (line, seed) in generators.into_iter().zip(1..) {

@@ -1,6 +1,6 @@
 //! Fields from the heads and sketches of pages equal those from the lines, whatever the read budget.
 
-use skald_model::{Distinct, HyperLogLog, SegmentFormat};
+use skald_model::{Distinct, HyperLogLog};
 use skald_patterns::fields::Kind;
 use skald_wire::pb::{self, query_task::Task, survey_task::Question, task_outcome::Outcome};
 use xxhash_rust::xxh3::xxh3_64;
@@ -55,16 +55,16 @@ fn backslashes(i: usize) -> Row {
     row("a", time(i), i as u64, &line)
 }
 
-/// The same rows in memory, and folded in each format.
+/// The same rows in memory, and folded.
 struct Worlds {
     in_memory: World,
-    folded: Vec<(SegmentFormat, World)>,
+    folded: World,
 }
 
 async fn worlds(row: fn(usize) -> Row) -> Worlds {
     let at = |location| Vec::from_iter((0..ROWS).map(|i| (row(i), vec![location])));
     let in_memory = World::new(&at(Location::Memory(0))).await;
-    Worlds { in_memory, folded: World::of_each_format(&at(Location::Folded)).await }
+    Worlds { in_memory, folded: World::new(&at(Location::Folded)).await }
 }
 
 pub(super) fn task(query: &str, name: Option<&str>) -> pb::SurveyTask {
@@ -93,12 +93,9 @@ pub(super) async fn survey(world: &World, task: &pb::SurveyTask) -> (pb::SurveyO
 /// Checks that all worlds have the same fields, and returns them.
 async fn compare(worlds: &Worlds, task: &pb::SurveyTask) -> Vec<pb::DetectedField> {
     let expect = survey(&worlds.in_memory, &pb::SurveyTask { bytes_max: 1 << 30, ..task.clone() }).await.0.fields;
-    for (format, folded) in &worlds.folded {
-        let (found, _) = survey(folded, task).await;
-        let case = format!("{task:?} in format {format}");
-        assert!(!expect.is_empty() && !found.sampled, "{case}");
-        assert!(found.fields == expect, "{case}: {:?} instead of {:?}", shown(&found.fields), shown(&expect));
-    }
+    let (found, _) = survey(&worlds.folded, task).await;
+    assert!(!expect.is_empty() && !found.sampled, "{task:?}");
+    assert!(found.fields == expect, "{task:?}: {:?} instead of {:?}", shown(&found.fields), shown(&expect));
     expect
 }
 
@@ -115,11 +112,9 @@ async fn a_small_budget_finds_every_field_with_its_type_and_number_of_values() {
     let worlds = worlds(json).await;
     let examples = pb::SurveyTask { question: Some(Question::Examples(10)), ..task(ALL, None) };
     let small = pb::SurveyTask { bytes_max: 100_000, ..task(ALL, None) };
-    for (format, folded) in &worlds.folded {
-        let (_, all) = survey(folded, &examples).await;
-        let (_, read) = survey(folded, &small).await;
-        assert!(read * 100 < all, "{read} of {all} in format {format}");
-    }
+    let (_, all) = survey(&worlds.folded, &examples).await;
+    let (_, read) = survey(&worlds.folded, &small).await;
+    assert!(read * 100 < all, "{read} of {all}");
 
     let found = compare(&worlds, &small).await;
     let expect = [
@@ -149,8 +144,9 @@ async fn sketches_never_count_rows_that_the_query_does_not_see() {
         compare(&worlds, &pb::SurveyTask { from_ns: time(rows.start), to_ns: time(rows.end), ..task(ALL, None) }).await;
     }
     compare(&worlds, &task("{app=\"a\"} != \"0.5\"", None)).await;
-    let all = worlds.folded.iter().map(|(_, world)| world).chain([&worlds.in_memory]);
-    all.for_each(|world| world.delete(ALL, time(FLOAT), time(FLOAT)));
+    for world in [&worlds.folded, &worlds.in_memory] {
+        world.delete(ALL, time(FLOAT), time(FLOAT));
+    }
     compare(&worlds, &task(ALL, None)).await;
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use skald_limits::{Limits, Period, StreamRetention};
-use skald_logql::{LogEntries, MetricEvaluator, MetricParams};
+use skald_logql_engine::{LogEntries, MetricEvaluator, MetricParams};
 use skald_model::Timestamp;
 use skald_retention::Retention;
 use skald_segment::ColumnPage;

@@ -135,7 +135,7 @@ async fn fields_are_the_same_wherever_rows_are() {
     }
 }
 
-in_both_formats!(lines_of_any_format_have_the_fields_of_the_reader_wherever_rows_are);
+#[tokio::test]
 async fn lines_of_any_format_have_the_fields_of_the_reader_wherever_rows_are() {
     let counted = |outcome: pb::SurveyOutcome| -> BTreeMap<(String, String), u64> {
         let fields = outcome.values.into_iter().flat_map(|counts| counts.fields);
@@ -173,7 +173,7 @@ async fn lines_of_any_format_have_the_fields_of_the_reader_wherever_rows_are() {
     }
 }
 
-in_both_formats!(a_name_in_a_label_in_metadata_and_in_the_line_counts_once_wherever_rows_are);
+#[tokio::test]
 async fn a_name_in_a_label_in_metadata_and_in_the_line_counts_once_wherever_rows_are() {
     // The keys of the metadata that every second row has, and of the line. The stream has the label `app`.
     for (metadata_key, line_key) in [("app", "app"), ("app_extracted", "app"), ("app", "app_extracted")] {
@@ -203,7 +203,7 @@ async fn renamed_metadata_and_metadata_of_that_name_count_once() {
     assert_eq!(renamed.unwrap().lines, 600);
 }
 
-in_both_formats!(fields_have_their_own_names_only_on_request_wherever_rows_are);
+#[tokio::test]
 async fn fields_have_their_own_names_only_on_request_wherever_rows_are() {
     let line = |i: usize| match (i % 3, ["성공", "실패"][i % 2]) {
         (0, result) => ("a", format!(r#"{{"결과":"{result}","지역":"r{}"}}"#, i % 5)),
@@ -242,7 +242,7 @@ async fn fields_have_their_own_names_only_on_request_wherever_rows_are() {
     }
 }
 
-in_both_formats!(typed_columns_with_many_values_give_the_sketches_and_lists_of_their_lines);
+#[tokio::test]
 async fn typed_columns_with_many_values_give_the_sketches_and_lists_of_their_lines() {
     let line = |i: usize| {
         let n = xxh3_64(&i.to_le_bytes());
@@ -276,7 +276,7 @@ async fn typed_columns_with_many_values_give_the_sketches_and_lists_of_their_lin
     }
 }
 
-in_both_formats!(patterns_count_the_lines_that_their_filter_finds);
+#[tokio::test]
 async fn patterns_count_the_lines_that_their_filter_finds() {
     let odd = [
         "<_>",
@@ -315,7 +315,7 @@ async fn patterns_count_the_lines_that_their_filter_finds() {
     }
 }
 
-in_both_formats!(heads_lead_to_rare_fields_and_values_where_few_pages_are_read);
+#[tokio::test]
 async fn heads_lead_to_rare_fields_and_values_where_few_pages_are_read() {
     let world = world(|_| vec![Location::Folded]).await;
     let few = |kind| pb::SurveyTask { bytes_max: 700, ..task("{app=\"b\"}", kind) };
@@ -332,7 +332,7 @@ async fn heads_lead_to_rare_fields_and_values_where_few_pages_are_read() {
     assert_eq!((scaled.sampled, scaled.counts[0].lines.iter().sum::<f64>().round()), (true, 2000.0));
 }
 
-in_both_formats!(the_heads_of_unread_pages_give_all_values_of_their_dictionaries);
+#[tokio::test]
 async fn the_heads_of_unread_pages_give_all_values_of_their_dictionaries() {
     let value = |i: usize| format!("v{:03}{}", i / 20, ["x", "y"][i % 2]);
     let one = |i: usize| (row("a", time(i), 0, &format!("k={} n={i}", value(i))), vec![Location::Folded]);

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use skald_logql::LogEntries;
+use skald_logql_engine::LogEntries;
 use skald_wire::{
     labels_to_bytes, pb,
     task::{Listing, LogTask, TooLarge},

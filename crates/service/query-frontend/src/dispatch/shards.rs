@@ -6,8 +6,9 @@
 use std::num::NonZeroU64;
 
 use futures::future::try_join_all;
-use skald_logql::{
-    Budget, EncodedSeries, Expr, MetricParams, MetricResult,
+use skald_logql::{Budget, Expr};
+use skald_logql_engine::{
+    EncodedSeries, MetricParams, MetricResult,
     plan::{Distribution, Merge, MergedLeaf},
 };
 use skald_model::StreamRange;

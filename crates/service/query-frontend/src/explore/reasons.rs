@@ -10,9 +10,10 @@ mod other_times;
 mod wording;
 
 use skald_logql::{
-    Expr, LogEntries, LogExpr, MatchOp, Matcher, MetricExpr, grouped_labels,
+    Expr, LogExpr, MatchOp, Matcher, MetricExpr, grouped_labels,
     syntax::ast::{RangeAggregation, Stage},
 };
+use skald_logql_engine::LogEntries;
 use skald_model::Direction;
 
 use super::streams::list_labels;

@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use skald_http_formats::params::Params;
-use skald_logql::{Expr, LogEntries, Optimizations, ParseError, syntax::may_have_alias};
+use skald_logql::{Expr, Optimizations, ParseError, syntax::may_have_alias};
+use skald_logql_engine::LogEntries;
 
 use super::{grafana, response, sending::ResponseBody};
 use crate::{

@@ -4,10 +4,8 @@
 
 use std::{fmt::Display, time::Duration};
 
-use skald_logql::{
-    Expr, Optimizations, Step, StepKind,
-    plan::{ExplainedLeaf, Explanation, LineUse, Merge},
-};
+use skald_logql::{Expr, Optimizations, Step, StepKind};
+use skald_logql_engine::plan::{ExplainedLeaf, Explanation, LineUse, Merge};
 use skald_model::LineCondition;
 use skald_wire::pb;
 

@@ -5,7 +5,8 @@
 
 use std::{fmt, str::FromStr};
 
-use skald_logql::{LogEntries, LogExpr, MatchOp, Matcher};
+use skald_logql::{LogExpr, MatchOp, Matcher};
+use skald_logql_engine::LogEntries;
 use skald_model::{Direction, Pick, TimeSet, Timestamp, time_range_ns};
 use skald_wire::task::{LogTask, PickTask};
 

@@ -6,7 +6,7 @@
 //! 2. [`crate::log_query::lines`]: `read_lines()` applies a ranking or `context`, also for ordinary queries.
 //! 3. [`crate::log_query::cursor`]: `read_page()` runs a log query, or a pick task if the lines of one timestamp exceed
 //!    a page.
-//! 4. `crates/core/logql/src/eval/pick.rs`: `push()` keeps the best rows of a querier's scan.
+//! 4. `crates/core/logql-engine/src/eval/pick.rs`: `push()` keeps the best rows of a querier's scan.
 
 mod columns;
 mod format;
@@ -14,7 +14,7 @@ mod format;
 use std::{sync::Arc, time::Instant};
 
 use skald_limits::ByteSize;
-use skald_logql::LogEntries;
+use skald_logql_engine::LogEntries;
 use skald_model::{Direction, TimeSet};
 
 pub(crate) use format::Format;

@@ -3,7 +3,8 @@
 use std::time::Instant;
 
 use skald_limits::Limits;
-use skald_logql::{LogEntries, LogExpr, syntax::ast::ResultStage};
+use skald_logql::{LogExpr, syntax::ast::ResultStage};
+use skald_logql_engine::LogEntries;
 use skald_model::Ranking;
 
 use super::{

@@ -5,7 +5,8 @@
 
 mod search;
 
-use skald_logql::{LogEntries, LogExpr};
+use skald_logql::LogExpr;
+use skald_logql_engine::LogEntries;
 
 use super::{cursor::Page, pick::run_picks};
 use crate::{

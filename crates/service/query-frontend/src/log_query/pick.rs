@@ -1,7 +1,7 @@
 //! Pick tasks, and rankings such as `| top`, which merge one for each split.
 
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_logql::{LogEntries, eval::merge_picked};
+use skald_logql_engine::{LogEntries, eval::merge_picked};
 use skald_model::{ErrorCode, Pick, Ranking};
 use skald_wire::task::PickTask;
 

@@ -5,7 +5,8 @@ mod in_order;
 use std::{num::NonZeroU64, time::Instant};
 
 use futures::{FutureExt, future::BoxFuture};
-use skald_logql::{LogEntries, LogExpr};
+use skald_logql::LogExpr;
+use skald_logql_engine::LogEntries;
 use skald_model::{TimeRange, hull};
 use skald_wire::task::{INDEXED_BYTES_MAX, LogTask, TooLarge, requested_range};
 

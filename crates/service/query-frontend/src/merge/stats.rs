@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use skald_logql::LogEntries;
+use skald_logql_engine::LogEntries;
 use skald_wire::pb;
 
 use crate::request::Scope;

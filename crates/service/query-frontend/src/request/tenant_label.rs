@@ -5,9 +5,9 @@
 
 use skald_logql::{
     Expr, MatchOp, Matcher, MetricExpr,
-    plan::Distribution,
     syntax::ast::{Grouping, RangeOp},
 };
+use skald_logql_engine::plan::Distribution;
 use skald_model::{Labels, TenantId};
 
 use crate::error::QueryError;

@@ -10,7 +10,8 @@ use std::sync::{Arc, atomic::Ordering};
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, try_join_all};
-use skald_logql::{Budget, MetricExpr, MetricParams, plan::Distribution};
+use skald_logql::{Budget, MetricExpr};
+use skald_logql_engine::{MetricParams, plan::Distribution};
 use skald_memory::Part;
 use skald_wire::{pb, task::MetricTask};
 

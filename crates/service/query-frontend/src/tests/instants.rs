@@ -1,6 +1,6 @@
 //! Instant queries over long ranges, and the results cache.
 
-use skald_logql::{MetricEvaluator, MetricParams};
+use skald_logql_engine::{MetricEvaluator, MetricParams};
 
 use super::*;
 

@@ -122,7 +122,7 @@ fn entries_that_are_left_out_take_no_memory() {
     let all = answer("{app=~\".+\"} | label_format n=app", Direction::Forward, rows);
     let shown = |entries: &LogEntries, times: u32| -> Vec<String> {
         let requested = entries.iter().filter(|entry| times >> entry.timestamp().0 & 1 == 1);
-        let shown = |entry: skald_logql::LogEntry<'_>| {
+        let shown = |entry: skald_logql_engine::LogEntry<'_>| {
             let pairs: Vec<_> = entry.labels().collect();
             format!("{:?} {:?} {:?} {pairs:?}", entry.timestamp(), entry.line(), entry.stream())
         };

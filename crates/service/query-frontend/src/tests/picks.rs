@@ -3,7 +3,8 @@
 use futures::StreamExt;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
-use skald_logql::{Budget, demoted, eval::Picker};
+use skald_logql::{Budget, demoted};
+use skald_logql_engine::eval::Picker;
 use skald_wire::task::{LogTask, PickTask};
 
 use super::*;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use skald_logql::LogEntries;
+use skald_logql_engine::LogEntries;
 use skald_patterns::contrast::{Count, ValueCounter};
 use skald_wire::pb::survey_task::Question;
 

@@ -179,7 +179,7 @@ async fn a_negative_line_filter_after_fields_gets_a_warning() {
             let others = clockwork(Arc::default(), Arc::default(), i64::MIN);
             let world = World::new(Limits::default(), move |task| match task {
                 Task::Log(_) => {
-                    let entries = skald_logql::LogEntries::default().encode().into();
+                    let entries = skald_logql_engine::LogEntries::default().encode().into();
                     Ok(Outcome::Log(pb::LogOutcome { entries, next_hash: None }))
                 }
                 task => others(task),

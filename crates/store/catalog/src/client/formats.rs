@@ -32,15 +32,15 @@ impl Catalog {
         }
     }
 
-    /// Returns the format of the folded object of `content` that was written last, or format 1 if that cannot be read. It
+    /// Returns the format of the folded object of `content` that was written last, or format 2 if that cannot be read. It
     /// is the format for tools that do not know the configuration: the cluster reads it, and has not gone back from it.
     ///
     /// # Errors
     /// If the bucket fails.
     pub async fn latest_format(&self, content: &Content) -> Result<SegmentFormat, CatalogError> {
         let latest = content.entries().max_by_key(|entry| keys::created_at(&entry.object));
-        let Some(entry) = latest else { return Ok(SegmentFormat::V1) };
+        let Some(entry) = latest else { return Ok(SegmentFormat::V2) };
         let formats = self.formats(&entry.object, &[format_range(&entry.section)]).await?;
-        Ok(formats.into_iter().flatten().next().unwrap_or(SegmentFormat::V1))
+        Ok(formats.into_iter().flatten().next().unwrap_or(SegmentFormat::V2))
     }
 }

@@ -1,9 +1,8 @@
 //! `query --stdin`: runs a log query over stdin, without a server.
 
 use skald_files::{Chunk, read_lines};
-use skald_logql::{
-    LogEntry, LogEvaluator, LogParams, Optimizations, PlainSearch, parse_log_selector_allow_empty, syntax::ast::LogExpr,
-};
+use skald_logql::{Optimizations, PlainSearch, parse_log_selector_allow_empty, syntax::ast::LogExpr};
+use skald_logql_engine::{LogEntry, LogEvaluator, LogParams};
 use skald_model::{Direction, Labels, RowsBuilder, Timestamp};
 
 use crate::{cli::QueryArgs, output::Printer, paging::Line, session::Session};

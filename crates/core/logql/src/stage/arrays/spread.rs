@@ -18,7 +18,7 @@ const ARRAY_BYTES: usize = 512;
 
 /// The labels for whose elements a row counts once each: those that identify a series or give a sample.
 #[derive(Clone, Debug)]
-pub(crate) enum Spread {
+pub enum Spread {
     Only(Vec<NameId>),
     AllBut(Vec<NameId>),
 }
@@ -77,7 +77,7 @@ impl Spread {
 }
 
 /// Returns the error of a row for which [`Spread::for_each`] returned false.
-pub(crate) fn too_many_combinations() -> String {
+pub fn too_many_combinations() -> String {
     format!("the arrays of a line have more than {COMBINATIONS_MAX} combinations of elements; group by fewer of them")
 }
 

@@ -13,7 +13,7 @@ use memchr::{memchr, memrchr};
 use skald_model::LineCondition;
 
 /// The names of the fields, in the order of a line.
-pub(crate) const NAMES: [&str; 10] =
+pub const NAMES: [&str; 10] =
     ["vhost", "client", "user", "method", "path", "protocol", "status", "size", "referer", "agent"];
 
 /// The text between the time and the request.
@@ -25,10 +25,10 @@ pub(crate) fn condition() -> LineCondition {
 }
 
 /// The answer differs between the lines that a [`Text`] stands for.
-pub(crate) struct Undecided;
+pub struct Undecided;
 
 /// One line, or an example of many.
-pub(crate) trait Text {
+pub trait Text {
     fn end(&self) -> usize;
 
     /// Returns the first position of `byte` from `start` on.
@@ -44,7 +44,7 @@ pub(crate) trait Text {
     fn is_status(&self, place: Range<usize>) -> Result<bool, Undecided>;
 }
 
-pub(crate) fn is_status(text: &[u8]) -> bool {
+pub fn is_status(text: &[u8]) -> bool {
     matches!(text, [b'1'..=b'5', b'0'..=b'9', b'0'..=b'9'])
 }
 
@@ -72,7 +72,7 @@ impl Text for [u8] {
 
 /// The places of the fields in one line. Those of missing fields are empty.
 #[derive(Clone, Default)]
-pub(crate) struct Request {
+pub struct Request {
     vhost: Range<usize>,
     client: Range<usize>,
     user: Range<usize>,
@@ -83,12 +83,12 @@ pub(crate) struct Request {
     rest: [Range<usize>; 3],
     /// The start of the text that may have further fields. Clients write parts of a request, so a line of the plain
     /// format has none before its end.
-    pub(crate) free_text: usize,
+    pub free_text: usize,
 }
 
 impl Request {
     /// Returns the name and the place of each field.
-    pub(crate) fn fields(&self) -> impl Iterator<Item = (&'static str, Range<usize>)> {
+    pub fn fields(&self) -> impl Iterator<Item = (&'static str, Range<usize>)> {
         let Self { vhost, client, user, words: [method, path, protocol], status, rest: [size, referer, agent], .. } =
             self.clone();
         let places = [vhost, client, user, method, path, protocol, status, size, referer, agent];
@@ -97,7 +97,7 @@ impl Request {
 }
 
 /// Returns the fields of `text`, or `None` if it is no access log.
-pub(crate) fn read<T: Text + ?Sized>(text: &T) -> Result<Option<Request>, Undecided> {
+pub fn read<T: Text + ?Sized>(text: &T) -> Result<Option<Request>, Undecided> {
     let Some(quote) = text.find(b'"', 0)? else { return Ok(None) };
     // The quoted values of pairs may look like anything.
     if quote == 0 || text.has(b'=', quote - 1)? {

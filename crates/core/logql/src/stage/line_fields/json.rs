@@ -14,10 +14,10 @@ use crate::{
 const DEPTH_MAX: usize = 128;
 
 /// The key under which Docker wraps a line.
-pub(crate) const WRAPPER_KEY: &str = "log";
+pub const WRAPPER_KEY: &str = "log";
 
 /// Visits the fields of the value that begins `json`, which `parser` also reads. Returns the line that it wraps.
-pub(crate) fn fields(json: &[u8], parser: Option<FieldParser>, visit: &mut Visit<'_>) -> Option<Vec<u8>> {
+pub fn fields(json: &[u8], parser: Option<FieldParser>, visit: &mut Visit<'_>) -> Option<Vec<u8>> {
     let scanner = Scanner { bytes: json, at: 0 };
     let mut reader = Reader { scanner, name: String::new(), parser, visit, wrapped: None };
     _ = reader.value(0, false);

@@ -7,7 +7,7 @@ const INSTRUCTIONS_MAX: usize = 128;
 const ASCII: usize = 128;
 
 #[derive(Clone, Debug)]
-pub(crate) enum Instruction {
+pub enum Instruction {
     Literal(Box<[u8]>),
     ClassRun(Box<ClassRun>),
     /// Records the position in a slot. Group `n` has the slots `2n` and `2n + 1`.
@@ -21,15 +21,15 @@ pub(crate) enum Instruction {
 
 /// A repetition of one class of characters.
 #[derive(Clone, Debug)]
-pub(crate) struct ClassRun {
-    pub(crate) members: [bool; ASCII],
+pub struct ClassRun {
+    pub members: [bool; ASCII],
     /// Whether the characters beyond ASCII are members, or `None` if only some are.
-    pub(crate) has_others: Option<bool>,
+    pub has_others: Option<bool>,
     /// The character that is not a member, if there is only one.
     only_stop: Option<u8>,
-    pub(crate) min: usize,
-    pub(crate) max: usize,
-    pub(crate) is_greedy: bool,
+    pub min: usize,
+    pub max: usize,
+    pub is_greedy: bool,
 }
 
 impl ClassRun {
@@ -49,7 +49,7 @@ impl ClassRun {
 
     /// Returns the length of the longest run at the start of `text`.
     #[inline]
-    pub(crate) fn longest(&self, text: &[u8]) -> usize {
+    pub fn longest(&self, text: &[u8]) -> usize {
         let text = &text[..text.len().min(self.max)];
         let stop = match self.only_stop {
             Some(stop) => memchr::memchr(stop, text),
@@ -59,7 +59,7 @@ impl ClassRun {
     }
 
     /// Returns the length of the longest run at the end of `text`.
-    pub(crate) fn longest_at_end(&self, text: &[u8]) -> usize {
+    pub fn longest_at_end(&self, text: &[u8]) -> usize {
         text.iter().rev().take(self.max).take_while(|&&byte| self.members[usize::from(byte) % ASCII]).count()
     }
 }
@@ -71,7 +71,7 @@ fn has_others(tree: &Hir) -> Option<bool> {
 }
 
 /// Appends the instructions for `tree`. Returns `None` if it has other constructs, or is too large.
-pub(crate) fn compile(tree: &Hir, program: &mut Vec<Instruction>) -> Option<()> {
+pub fn compile(tree: &Hir, program: &mut Vec<Instruction>) -> Option<()> {
     match tree.kind() {
         HirKind::Empty => {}
         HirKind::Literal(literal) => program.push(Instruction::Literal(literal.0.clone())),
@@ -93,12 +93,12 @@ pub(crate) fn compile(tree: &Hir, program: &mut Vec<Instruction>) -> Option<()> 
 }
 
 /// Returns the first instruction that does more than record a position.
-pub(crate) fn first_test(program: &[Instruction]) -> Option<&Instruction> {
+pub fn first_test(program: &[Instruction]) -> Option<&Instruction> {
     program.iter().find(|instruction| !matches!(instruction, Instruction::Save(_)))
 }
 
 /// Returns the literal with which every match of `program` begins.
-pub(crate) fn prefix(program: &[Instruction]) -> Option<&[u8]> {
+pub fn prefix(program: &[Instruction]) -> Option<&[u8]> {
     match first_test(program)? {
         Instruction::Literal(literal) => Some(literal),
         _ => None,

@@ -29,7 +29,7 @@ const SEARCHED_TEXTS_MAX: usize = 16;
 
 /// The working memory of terms.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Buffers {
+pub struct Buffers {
     folded: Vec<u8>,
     /// A text with its escapes resolved once, and twice.
     resolved: [Vec<u8>; escapes::LEVELS_MAX],
@@ -37,7 +37,7 @@ pub(crate) struct Buffers {
 
 /// A compiled term. A row passes if any alternative holds.
 #[derive(Clone, Debug)]
-pub(crate) struct Term {
+pub struct Term {
     pub(super) text: Arc<str>,
     /// The words, or the tests of a field as they were typed.
     texts: List,
@@ -83,7 +83,7 @@ impl Term {
     }
 
     /// Returns the names that select its field in a line, which are none for a word.
-    pub(crate) fn names(&self) -> Vec<String> {
+    pub fn names(&self) -> Vec<String> {
         self.field.as_ref().map_or_else(Vec::new, Field::names)
     }
 
@@ -97,12 +97,12 @@ impl Term {
     }
 
     /// Returns whether the values of the label or metadata `name` matter.
-    pub(crate) fn reads(&self, name: &str) -> bool {
+    pub fn reads(&self, name: &str) -> bool {
         has_own_words(name) || self.is_named(name)
     }
 
     /// Looks at a label or a value of metadata.
-    pub(crate) fn in_pair(&self, name: &str, value: &[u8], buffers: &mut Buffers) -> Findings {
+    pub fn in_pair(&self, name: &str, value: &[u8], buffers: &mut Buffers) -> Findings {
         let found = if self.is_named(name) { self.in_value(value, buffers) } else { Findings::NONE };
         // Nobody wrote this placeholder, so a search for "unknown" must not find it.
         let is_searched = has_own_words(name) && value != UNKNOWN_SERVICE.as_bytes();
@@ -112,7 +112,7 @@ impl Term {
     }
 
     /// Looks at a value of its field.
-    pub(crate) fn in_value(&self, value: &[u8], buffers: &mut Buffers) -> Findings {
+    pub fn in_value(&self, value: &[u8], buffers: &mut Buffers) -> Findings {
         match &self.field {
             Some(field) if !value.is_empty() => findings_of(field.passes(value, &mut buffers.folded)),
             _ => Findings::NONE,
@@ -120,7 +120,7 @@ impl Term {
     }
 
     /// Like [`Term::in_value`] for plain decimal numbers that floats hold exactly. Returns `None` if it needs their text.
-    pub(crate) fn in_numbers(&self, numbers: &[f64]) -> Option<Vec<Findings>> {
+    pub fn in_numbers(&self, numbers: &[f64]) -> Option<Vec<Findings>> {
         let Field { values, comparisons, .. } = self.field.as_ref()?;
         if !values.needles().is_empty() || comparisons.iter().any(|(_, to, _)| *to != Conversion::Number) {
             return None;
@@ -133,7 +133,7 @@ impl Term {
     }
 
     /// Looks at the fields of a line.
-    pub(crate) fn in_fields(&self, line: &[u8], buffers: &mut Buffers) -> Findings {
+    pub fn in_fields(&self, line: &[u8], buffers: &mut Buffers) -> Findings {
         let mut found = Findings::NONE;
         let Some(tested) = &self.field else { return found };
         line_fields(line, &mut |field| {
@@ -145,7 +145,7 @@ impl Term {
     }
 
     /// Returns whether a row passes, given its line and the findings in its other parts.
-    pub(crate) fn passes(&self, line: &[u8], mut found: Findings, buffers: &mut Buffers) -> bool {
+    pub fn passes(&self, line: &[u8], mut found: Findings, buffers: &mut Buffers) -> bool {
         if let Some(field) = self.field.as_ref().filter(|_| !found.has(Findings::VALUE)) {
             if !found.has(Findings::TEXT) && !field.may_be_in(line, &mut buffers.folded) {
                 return false;
@@ -193,7 +193,7 @@ impl Term {
         }
     }
 
-    pub(crate) fn profile(&self) -> TermProfile {
+    pub fn profile(&self) -> TermProfile {
         TermProfile {
             text: self.text.clone(),
             conditions: self.conditions(Spelling::stored(Escapes::Any)),

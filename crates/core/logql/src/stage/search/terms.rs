@@ -7,13 +7,13 @@ use crate::syntax::ast::{Search, SearchTerm};
 
 /// The searches of a query, as one.
 #[derive(Clone, Debug)]
-pub(crate) struct Terms {
-    pub(crate) tree: SearchTree,
-    pub(crate) list: Vec<Term>,
+pub struct Terms {
+    pub tree: SearchTree,
+    pub list: Vec<Term>,
 }
 
 impl Terms {
-    pub(crate) fn of<'a>(searches: impl IntoIterator<Item = &'a Search>) -> Self {
+    pub fn of<'a>(searches: impl IntoIterator<Item = &'a Search>) -> Self {
         let mut list = Vec::new();
         let conditions: Vec<&SearchTerm> = searches.into_iter().flat_map(Search::conditions).collect();
         Self { tree: all(conditions, &mut list), list }

@@ -239,7 +239,7 @@ pub enum NameOrMatcher {
 
 impl NameOrMatcher {
     /// Returns the name of the label.
-    pub(crate) fn name(&self) -> &str {
+    pub fn name(&self) -> &str {
         match self {
             Self::Name(name) => name,
             Self::Matcher(matcher) => matcher.name(),

@@ -191,7 +191,7 @@ impl MetricExpr {
 
 impl LabelReplace {
     /// Compiles `regex`, anchored at both ends.
-    pub(crate) fn compile_regex(&self) -> Result<Regex, String> {
+    pub fn compile_regex(&self) -> Result<Regex, String> {
         // Errors show the pattern with its anchors.
         Regex::with_groups(&format!("^(?:{})$", self.regex))
             .map_err(|error| format!("invalid regex in label_replace: {error}"))

@@ -165,7 +165,7 @@ impl BinaryOp {
 impl BinaryOp {
     /// Computes `left op right` for two scalars. Comparisons return 1 or 0, and set operators return NaN.
     #[inline]
-    pub(crate) fn apply(self, left: f64, right: f64) -> f64 {
+    pub fn apply(self, left: f64, right: f64) -> f64 {
         if let Some(comparison) = self.comparison() {
             return f64::from(u8::from(comparison.holds(&left, &right)));
         }

@@ -152,14 +152,6 @@ impl<'a> OpenPage<'a> {
         !self.is_dry_run() && self.payloads.has_all_chunks()
     }
 
-    /// Opens a page of format 1 from its whole chunk, and locates its rows.
-    pub(crate) fn whole(fields: PageFields<'a>, data: Bytes, rows: usize, line_bytes: u64) -> Result<Self, Fault> {
-        let data_len = data.len();
-        let mut page = Self::new(fields, Payloads::new(vec![(0, data)]), data_len, rows, line_bytes)?;
-        page.locate_rows()?;
-        Ok(page)
-    }
-
     #[inline(always)]
     pub(super) fn code(&self, row: u32) -> usize {
         debug_assert!((row as usize) < self.rows, "the row is in this page");

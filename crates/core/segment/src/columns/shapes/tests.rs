@@ -12,43 +12,14 @@ fn lines_of_a_shape_get_the_same_number() {
 }
 
 #[test]
-fn shapes_share_the_columns_of_their_keys() {
-    let (mut page, mut section) = (Shapes::default(), SectionShapes::default());
-    let lines = [
-        r#"{"a":1,"b":{"a":2},"c":[3,4]}"#,
-        r#"{"c":[3,4],"b":{"a":2}}"#,
-        "a=1 b=2 a=3",
-        "b=1 a=2",
-        "took 5 of 7",
-        "took 5 of x",
-    ];
-    let keys = lines.map(|line| {
-        let (number, _) = page.number(&shape_of(line)).unwrap();
-        let interned = section.intern(&page, number, 0).unwrap();
-        section.keys(interned).to_vec()
-    });
-    let expect: [&[u32]; 6] = [&[0, 1, 2, 3], &[2, 3, 0], &[4, 5, 6], &[5, 4], &[7, 8], &[7]];
-    assert_eq!(keys, expect.map(<[u32]>::to_vec));
-    let mut out = Vec::new();
-    section.encode(&mut out);
-    let decoded = SectionShapes::decode(&mut Reader::new(&out)).unwrap();
-    assert!((0..lines.len()).all(|shape| decoded.keys(shape) == section.keys(shape)));
-    for len in 0..out.len() {
-        assert!(SectionShapes::decode(&mut Reader::new(&out[..len])).is_none(), "cut at {len}");
+fn stored_shapes_have_the_keys_of_their_slots() {
+    // `a=_ b=_` with the keys 0 and 1, and `b=_` with the key 1.
+    let stored = b"\x02\x0a\x02a=\xff\x04 b=\xff\x04\x00\x01\x05\x02b=\xff\x04\x01";
+    let decoded = SectionShapes::decode(&mut Reader::new(stored)).unwrap();
+    assert_eq!([decoded.keys(0), decoded.keys(1)], [&[0, 1][..], &[1]]);
+    for len in 0..stored.len() {
+        assert!(SectionShapes::decode(&mut Reader::new(&stored[..len])).is_none(), "cut at {len}");
     }
-}
-
-#[test]
-fn text_shares_columns_by_the_place_of_a_word_within_its_family() {
-    let (mut page, mut section) = (Shapes::default(), SectionShapes::default());
-    let lines = [("1 INFO x (2) 3", 0), ("1 7 x (2) 3", 0), ("1 WARN   x (2) 3", 0), ("1 - x (2) 3", 1)];
-    let keys = lines.map(|(line, family)| {
-        let (number, _) = page.number(&shape_of(line)).unwrap();
-        let interned = section.intern(&page, number, family).unwrap();
-        section.keys(interned).to_vec()
-    });
-    let expect: [&[u32]; 4] = [&[0, 1, 2], &[0, 3, 4, 2], &[0, 5, 2], &[6, 7, 8]];
-    assert_eq!(keys, expect.map(<[u32]>::to_vec));
 }
 
 #[test]

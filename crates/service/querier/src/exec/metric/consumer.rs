@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use skald_logql::{MetricEvaluator, RangeNeed, RowCounts, demoted};
+use skald_logql::demoted;
+use skald_logql_engine::{MetricEvaluator, RangeNeed, RowCounts};
 use skald_model::{GroupedRows, Rows};
 use skald_server::TimeSlice;
 

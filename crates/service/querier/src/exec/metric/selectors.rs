@@ -5,7 +5,8 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use skald_logql::{LineConditions, LogExpr, RangeNeed, SearchCondition, required_numbers, required_values};
+use skald_logql::{LineConditions, LogExpr, SearchCondition, required_numbers, required_values};
+use skald_logql_engine::RangeNeed;
 use skald_model::StreamRange;
 use skald_wire::task::MetricTask;
 

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use skald_logql::LogEntries;
+use skald_logql_engine::LogEntries;
 use skald_model::LineCondition;
 use skald_patterns::{Example, Examples, Line, Skeletons};
 use skald_segment::ColumnPage;

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use skald_logql::LogEntries;
+use skald_logql_engine::LogEntries;
 use skald_model::{Distinct, ValueSink};
 use skald_patterns::fields::FieldDetector;
 use skald_segment::ColumnPage;

@@ -1,6 +1,7 @@
 //! The survey that counts lines by pattern and step.
 
-use skald_logql::{Budget, LogEntries};
+use skald_logql::Budget;
+use skald_logql_engine::LogEntries;
 use skald_model::{LineCondition, Timestamp};
 use skald_patterns::{PATTERNS_MAX, PatternSet};
 use skald_segment::ColumnPage;

@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use skald_logql::{Budget, FieldPlan, FieldQuery, LogEntries, LogExpr, field_names::Naming, label_names};
+use skald_logql::{Budget, LogExpr, field_names::Naming, label_names};
+use skald_logql_engine::{FieldPlan, FieldQuery, LogEntries};
 use skald_model::LineCondition;
 use skald_patterns::contrast::{self, Count, ValueCounter};
 use skald_segment::{ColumnPage, PageRead};

@@ -1,7 +1,7 @@
 //! The queries that a snapshot can send to the ingesters.
 
 use futures::StreamExt;
-use skald_logql::RangeNeed;
+use skald_logql_engine::RangeNeed;
 use skald_model::{Direction, RowSums, Rows, TimeRange, TimeSet, Timestamp};
 use skald_retention::{Deletion, Visible};
 use skald_wire::{

@@ -165,10 +165,6 @@ pub(crate) async fn rows(
                 Ok::<_, RpcError>((first, rest))
             };
             // An ingester that refuses the query can still send all rows, since the querier runs the stages too.
-            if request.query.contains("search") {
-                // Release 1.0.0 finds fewer lines for a search. It refuses this stage, which others leave out.
-                request.query += "\n| fields";
-            }
             let unfiltered = may_be_unknown(&request.query);
             let unfiltered = unfiltered.then(|| pb::QueryRows { query: String::new(), limit: 0, ..request.clone() });
             let (mut first, rest) = match (begin(request).await, unfiltered) {

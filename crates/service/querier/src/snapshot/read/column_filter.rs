@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use skald_logql::{FieldPlan, FieldQuery, LogExpr, Pipeline};
+use skald_logql::{LogExpr, Pipeline};
+use skald_logql_engine::{FieldPlan, FieldQuery};
 use skald_model::{GroupedRows, LineCondition, Timestamp};
 use skald_segment::{ColumnPage, Grouped, Groups, PageGroups, PageReader, Precision, Reply, Selection};
 

@@ -13,7 +13,7 @@ mod shards;
 use std::sync::Arc;
 
 use futures::{StreamExt, stream};
-use skald_logql::RangeNeed;
+use skald_logql_engine::RangeNeed;
 use skald_model::{TimeSet, coverage::Mark};
 use skald_planner::{Action, Need};
 use skald_segment::{Columns, LineSelection, MetadataSelection, Reduction};

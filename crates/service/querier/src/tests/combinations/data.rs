@@ -1,19 +1,26 @@
 //! The rows of one seed, over two windows.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, ops::Range};
 
+use bytes::Bytes;
 use skald_bench_corpus::Random;
 use skald_logql_oracle::{
     generate::{self, Choices, Coverage, Queries, forms, numbers, programs, wide},
     reference::Row,
+    results,
 };
-use skald_model::DETECTED_LEVEL;
+use skald_model::{DETECTED_LEVEL, Timestamp};
+use skald_segment::{Columns, Directory, Located, PageRead, SectionIndex, plan_read};
 
-use crate::tests::fakes::{SECOND, WINDOW};
+use crate::tests::fakes::{Packed, SECOND, WINDOW};
 
 /// The reference takes most of the time, in proportion to the bytes of lines.
 const LINE_BYTES_MAX: usize = 120_000;
 const DELETED_TEXT: &str = "3";
+
+/// A section for each of several programs, with a unit of one minute. Nothing writes the columns of format 1 any more.
+const FORMAT_1: Bytes =
+    Bytes::from_static(include_bytes!("../../../../../core/segment/tests/samples/format-1-programs.seg"));
 
 pub(super) struct Data {
     /// In the order of their times.
@@ -22,12 +29,17 @@ pub(super) struct Data {
     pub(super) deletion: Option<(String, i64, i64)>,
     /// The rows that it leaves.
     pub(super) visible: Vec<Row>,
+    /// The same rows as columns of format 1, if they come from [`FORMAT_1`].
+    pub(super) format_1: Option<Packed>,
     /// See [`Queries::unit`].
     unit: i64,
 }
 
 impl Data {
     pub(super) fn generate(seed: u64, random: &mut Random) -> Self {
+        if seed % 4 == 3 {
+            return Self::of_format_1(seed as usize / 4, random);
+        }
         // Whole minutes let indexes count, and the short spans put all rows into one section.
         let unit = *random.pick(&[240, 120, 60, 60, 77, 6]) * SECOND;
         let place = |time: i64| WINDOW + time.max(0) * (unit / SECOND);
@@ -54,6 +66,25 @@ impl Data {
         // Equal lines of one stream and time are duplicates, which a query returns once.
         let mut seen = BTreeSet::new();
         stored.retain(|row| seen.insert((row.stream.clone(), row.time, row.line.clone())));
+        Self::new(stored, None, unit, random)
+    }
+
+    fn of_format_1(number: usize, random: &mut Random) -> Self {
+        let Ok(Located::Directory(directory)) = Directory::locate(&FORMAT_1, FORMAT_1.len() as u64) else { panic!() };
+        let entry = directory.sections[number % directory.sections.len()].clone();
+        let cut = |range: &Range<u64>| FORMAT_1.slice(range.start as usize..range.end as usize);
+        let index = SectionIndex::decode(&entry, &cut(&entry.index)).unwrap();
+        let pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;
+        assert!(pages.iter().any(PageRead::has_columns));
+        let decode = |page: &PageRead| page.decode(&Vec::from_iter(page.ranges.iter().map(cut))).unwrap();
+        let mut stored = Vec::from_iter(pages.iter().flat_map(|page| results::rows(&decode(page))));
+        stored.sort_by_key(|row| (row.time, row.arrival));
+        let packed = Packed { key: "seg/0/format-1".into(), bytes: FORMAT_1, entries: vec![entry] };
+        Self::new(stored, Some(packed), 60 * SECOND, random)
+    }
+
+    fn new(stored: Vec<Row>, format_1: Option<Packed>, unit: i64, random: &mut Random) -> Self {
+        let place = |time: i64| WINDOW + time * (unit / SECOND);
         let deletion = (random.below(6) == 0)
             .then(|| (format!("{{app=~`.+`}} |= `{DELETED_TEXT}`"), place(20 * SECOND), place(35 * SECOND)));
         let is_deleted = |row: &Row| {
@@ -62,7 +93,7 @@ impl Data {
                 .any(|&(_, from, through)| (from..=through).contains(&row.time) && row.line.contains(DELETED_TEXT))
         };
         let visible = stored.iter().filter(|row| !is_deleted(row)).cloned().collect();
-        Self { stored, deletion, visible, unit }
+        Self { stored, deletion, visible, format_1, unit }
     }
 
     pub(super) fn queries(&self) -> Queries<'_> {

@@ -47,7 +47,12 @@ pub(super) async fn of(data: &Data, random: &mut Random) -> Vec<(&'static str, W
         large.bucket.put(&key, bytes.into()).await.unwrap();
     }
 
-    let layouts = vec![("memory", memory), ("flushed", flushed), ("merged", merged), ("many pages", large)];
+    let mut layouts = vec![("memory", memory), ("flushed", flushed), ("merged", merged), ("many pages", large)];
+    if let Some(object) = &data.format_1 {
+        let mut stored = world(&[], SegmentFormat::V1, 1 << 20, |_| Vec::new()).await;
+        stored.commit(std::slice::from_ref(object)).await;
+        layouts.push(("columns of format 1", stored));
+    }
     if let Some((query, from, through)) = &data.deletion {
         layouts.iter().for_each(|(_, world)| world.delete(query, *from, *through));
     }

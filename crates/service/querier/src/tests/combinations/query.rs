@@ -2,7 +2,8 @@
 
 use std::fmt::{self, Debug, Display};
 
-use skald_logql::{LogEntries, LogExpr, MetricExpr, Optimizations, syntax::ast::ResultStage};
+use skald_logql::{LogExpr, MetricExpr, Optimizations, syntax::ast::ResultStage};
+use skald_logql_engine::LogEntries;
 use skald_logql_oracle::{
     generate::{Choices, Kind, Queries},
     reference::{self, Line, LogRequest, MetricRequest, Point, Row},

@@ -40,8 +40,6 @@ pub(super) enum Mode {
     PausesMidway(Duration),
     /// Serves queries, but hangs on tails.
     HangsTails,
-    /// Refuses the stage `search`, as an earlier release does with a stage that it lacks.
-    RefusesSearches,
     /// Refuses arguments of `fields`, and finds no row by a search, as release 1.1.0 does for names beyond ASCII.
     MisreadsNames,
 }
@@ -164,9 +162,6 @@ impl IngesterApi for FakeIngester {
 
     async fn query(&self, request: pb::QueryRows) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
         self.check().await?;
-        if *self.mode.lock() == Mode::RefusesSearches && request.query.contains("| search") {
-            return Err(RpcError::Invalid("parse error: syntax error: unexpected STRING".into()));
-        }
         let is_misread = self.misreads(&request.query)?;
         *self.last_caller.lock() = (skald_server::current_request_id(), skald_server::current_traceparent());
         let pause = self.pause_midway();

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use skald_logql::{LogEntry, LogExpr, MatchOp, Matcher, anchoring, syntax::quote};
+use skald_logql::{LogExpr, MatchOp, Matcher, anchoring, syntax::quote};
+use skald_logql_engine::LogEntry;
 use skald_patterns::{Line, Pattern, find};
 use skald_usage::CostlyPattern;
 use xxhash_rust::xxh3::xxh3_64;

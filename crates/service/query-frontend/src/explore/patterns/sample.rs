@@ -1,7 +1,8 @@
 //! Line sampling for patterns: all lines if they are few, otherwise some from each time slice.
 
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_logql::{LogEntries, LogEntry, LogExpr};
+use skald_logql::LogExpr;
+use skald_logql_engine::{LogEntries, LogEntry};
 use skald_model::Direction;
 
 use super::SECOND_NS;

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use skald_logql::{LogEntries, LogExpr};
+use skald_logql::LogExpr;
+use skald_logql_engine::LogEntries;
 use skald_model::Direction;
 use skald_patterns::{Examples, Line};
 use skald_server::TimeSlice;

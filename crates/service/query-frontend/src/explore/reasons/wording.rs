@@ -5,11 +5,12 @@ use std::{cmp::Reverse, collections::BTreeSet};
 use serde::Serialize;
 use skald_limits::Period;
 use skald_logql::{
-    LogEntries, LogExpr, Matcher,
+    LogExpr, Matcher,
     field_names::selects,
     line_fields,
     syntax::{ast::Stage, quote},
 };
+use skald_logql_engine::LogEntries;
 use skald_model::{Direction, Timestamp};
 
 use super::near_miss::Rewrite;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use skald_http_formats::json;
-use skald_logql::LogEntries;
+use skald_logql_engine::LogEntries;
 use skald_model::Direction;
 
 use super::streams::grouped;

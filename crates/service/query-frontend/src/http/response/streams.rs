@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use skald_http_formats::json;
-use skald_logql::{LogEntries, LogEntry};
+use skald_logql_engine::{LogEntries, LogEntry};
 use skald_model::{Direction, write_pairs};
 
 use super::{close_data, open_data};

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use skald_logql::{Field, LogEntry, field_names, label_names::origins, line_fields};
+use skald_logql::{Field, field_names, label_names::origins, line_fields};
+use skald_logql_engine::LogEntry;
 
 use crate::error::QueryError;
 

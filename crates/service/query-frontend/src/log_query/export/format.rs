@@ -6,7 +6,7 @@ use std::{
 };
 
 use skald_http_formats::json;
-use skald_logql::{LogEntries, LogEntry};
+use skald_logql_engine::{LogEntries, LogEntry};
 use skald_model::write_pairs;
 
 use super::columns::{Columns, TIMESTAMP};
@@ -166,10 +166,15 @@ mod tests {
         let labels = skald_model::Labels::from_pairs([("app", "shop")]);
         rows.push(&labels, skald_model::Timestamp(1), 0, line, [("took", &b"-1.5"[..])]);
         let (start, end) = (skald_model::Timestamp(0), skald_model::Timestamp(2));
-        let params =
-            skald_logql::LogParams { start, end, direction: skald_model::Direction::Forward, limit: 1, interval_ns: 0 };
+        let params = skald_logql_engine::LogParams {
+            start,
+            end,
+            direction: skald_model::Direction::Forward,
+            limit: 1,
+            interval_ns: 0,
+        };
         let log = skald_logql::parse_log_selector(r#"{app="shop"}"#).unwrap();
-        let mut evaluator = skald_logql::LogEvaluator::new(&log, params).unwrap();
+        let mut evaluator = skald_logql_engine::LogEvaluator::new(&log, params).unwrap();
         evaluator.push(&rows.finish()).unwrap();
         let format = Format::parse("csv", "app, app_extracted,user,http.status,took,id,tags,@none").unwrap();
         let text = String::from_utf8([format.heading(), format.encode(&[evaluator.finish()])].concat()).unwrap();
@@ -195,9 +200,9 @@ mod tests {
         ] {
             let (start, end) = (skald_model::Timestamp(0), skald_model::Timestamp(2));
             let direction = skald_model::Direction::Forward;
-            let params = skald_logql::LogParams { start, end, direction, limit: 1, interval_ns: 0 };
+            let params = skald_logql_engine::LogParams { start, end, direction, limit: 1, interval_ns: 0 };
             let log = skald_logql::parse_log_selector(&format!("{{app=`shop`}} {stages}")).unwrap();
-            let mut evaluator = skald_logql::LogEvaluator::new(&log, params).unwrap();
+            let mut evaluator = skald_logql_engine::LogEvaluator::new(&log, params).unwrap();
             evaluator.push(&rows).unwrap();
             let format = Format::parse("csv", "결과,지역,상태,주문.번호,größe,grüße,gr__e,код").unwrap();
             let text = String::from_utf8(format.encode(&[evaluator.finish()])).unwrap();

@@ -5,9 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use skald_logql::{
-    Budget, LogEntries, LogEntry, LogEvaluator, LogExpr, LogParams, MatchOp, Matcher, Optimizations, eval::shown_stream,
-};
+use skald_logql::{Budget, LogExpr, MatchOp, Matcher, Optimizations};
+use skald_logql_engine::{LogEntries, LogEntry, LogEvaluator, LogParams, eval::shown_stream};
 use skald_model::{Direction, Labels, LinePosition, Pick, RowsBuilder, TimeRange, TimeSet, Timestamp};
 use skald_wire::task::{LogTask, PickTask};
 

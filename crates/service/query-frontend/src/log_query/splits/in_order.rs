@@ -5,7 +5,7 @@
 //! saves most of the work that it would do in vain.
 
 use futures::{StreamExt, TryStreamExt, future::BoxFuture, stream};
-use skald_logql::LogEntries;
+use skald_logql_engine::LogEntries;
 
 use crate::{error::QueryError, merge::Stats};
 

@@ -6,9 +6,12 @@
 use std::collections::BTreeMap;
 
 use skald_logql::{
-    EncodedSeries, MetricExpr,
-    plan::{Leaf, Merge},
+    MetricExpr,
     syntax::ast::{RangeAggregation, RangeOp},
+};
+use skald_logql_engine::{
+    EncodedSeries,
+    plan::{Leaf, Merge},
 };
 use skald_wire::{labels_to_bytes, task::MetricTask};
 

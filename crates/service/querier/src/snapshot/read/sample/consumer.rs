@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skald_logql::{LogEntries, LogEvaluator, LogParams};
+use skald_logql_engine::{LogEntries, LogEvaluator, LogParams};
 use skald_model::{Direction, ValueSink};
 use skald_segment::{ColumnPage, PageRead};
 use skald_server::TimeSlice;

@@ -6,7 +6,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use skald_logql::{FieldPlan, FieldQuery, RangeNeed};
+use skald_logql_engine::{FieldPlan, FieldQuery, RangeNeed};
 use skald_segment::{SegmentError, WordQuery};
 
 use crate::error::Failure;

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use skald_copies::Extent;
-use skald_logql::RangeNeed;
+use skald_logql_engine::RangeNeed;
 use skald_model::{Labels, SERVICE_NAME_LABEL, StreamRange};
 use skald_planner::{Action, Size};
 use skald_segment::{Columns, PageRead, Streams};
