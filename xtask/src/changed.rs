@@ -28,8 +28,7 @@ pub(crate) fn run(root: &Path, since: &str) -> Result<()> {
         return Ok(());
     }
 
-    let inverted: Vec<String> = changed.iter().map(|package| format!("--invert={}", package.name)).collect();
-    let dependants = tree(&inverted.iter().map(String::as_str).collect::<Vec<_>>())?;
+    let dependants = affected(changed.iter().copied())?;
     let (tested, left): (Vec<_>, Vec<_>) = dependants.iter().partition(|package| is_tested(root, package, &changed));
     let names = |packages: &[&Package]| packages.iter().map(|package| &*package.name).collect::<Vec<_>>().join(" ");
     println!("Testing: {}\nLeft to `cargo xtask test`: {}\n", names(&tested), names(&left));
@@ -38,6 +37,20 @@ pub(crate) fn run(root: &Path, since: &str) -> Result<()> {
     let mut command = cargo(&["nextest", "run", "--tests", "--no-tests=pass", "--status-level=fail"]);
     command.env("PATH", nextest::path(root));
     succeed(command.args(tested.iter().map(|package| format!("--package={}", package.name))))
+}
+
+/// Returns the packages whose tests contain code of the `changed` ones. A dev-dependency is only part of its user's
+/// tests, so the search ends there.
+fn affected<'a>(changed: impl Iterator<Item = &'a Package>) -> Result<BTreeSet<Package>> {
+    let mut rebuilt = users(changed, &["--edges=normal,build"])?;
+    rebuilt.extend(users(rebuilt.iter(), &["--edges=dev", "--depth=1"])?);
+    Ok(rebuilt)
+}
+
+/// Returns the `packages`, and their users by the `options` of `cargo tree`.
+fn users<'a>(packages: impl Iterator<Item = &'a Package>, options: &[&str]) -> Result<BTreeSet<Package>> {
+    let inverted: Vec<String> = packages.map(|package| format!("--invert={}", package.name)).collect();
+    tree(&inverted.iter().map(String::as_str).chain(options.iter().copied()).collect::<Vec<_>>())
 }
 
 fn is_tested(root: &Path, package: &Package, changed: &BTreeSet<&Package>) -> bool {
@@ -55,6 +68,21 @@ fn owner<'a>(members: &'a BTreeSet<Package>, file: &Path) -> Option<&'a Package>
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_dev_dependency_affects_only_its_own_user() {
+        let members = tree(&["--depth=0"]).unwrap();
+        // the changed crate, a user of it, a crate with it in its tests, and a crate that it cannot affect
+        for [changed, user, tester, other] in [
+            ["skald-segment", "skald-querier", "skald-logql-engine", "skald-rules"],
+            ["skald-logql-engine", "skald-ruler", "skald-query-frontend", "skald-server"],
+            ["skald-logql-oracle", "skald-logql-oracle", "skald-querier", "skald"],
+        ] {
+            let affected = affected(members.iter().filter(|member| member.name == changed)).unwrap();
+            let has = |name| affected.iter().any(|package| package.name == name);
+            assert_eq!([user, tester, other].map(has), [true, true, false], "{changed}");
+        }
+    }
 
     #[test]
     fn a_change_tests_its_crate_and_dependants_but_no_other_suite() {
