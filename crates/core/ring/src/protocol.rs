@@ -11,11 +11,14 @@ const ARCHIVES_FROM: u32 = 2;
 /// The oldest version beside which this release can run.
 const PEERS_FROM: u32 = 2;
 
+/// These releases announce a protocol that is new enough, but their ingesters find too few lines for a search.
+const REFUSED_RELEASES: &str = "1.0.";
+
 /// A running member beside which this release cannot run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "refuses to join: the {ring} {id} runs Skald {version}, and a rolling upgrade must come from 1.0.0 or later. Upgrade \
-     all processes to 1.0.0 first, or stop them all before you start this version"
+    "refuses to join: the {ring} {id} runs Skald {version}, and a rolling upgrade must come from 1.1.0 or later. Upgrade \
+     all processes to 1.1.0 first, or stop them all before you start this version"
 )]
 pub struct OldMember {
     ring: String,
@@ -39,7 +42,7 @@ impl Rings {
         };
         for ring in self.names() {
             let mut running = self.records(ring).filter(|record| is_running(record)).map(|record| &record.instance);
-            if let Some(old) = running.find(|member| member.protocol < PEERS_FROM) {
+            if let Some(old) = running.find(|it| it.protocol < PEERS_FROM || it.version.starts_with(REFUSED_RELEASES)) {
                 return Err(OldMember { ring: ring.to_owned(), id: old.id.clone(), version: old.version.clone() });
             }
         }
