@@ -13,7 +13,7 @@
 //! - `pairs`: the conditions under which `logfmt` finds the same pairs in all lines of a text shape.
 //! - `inner_shape`, `slot_bytes`: the shape of the text within a JSON string.
 //! - `captures`: the slots that `pattern` turns into used labels.
-//! - `regexp_forms`, `shape_regex`, `regex_groups`: the same for `regexp`.
+//! - `regexp_forms`, `regex_program`, `shape_regex`, `regex_groups`: the same for `regexp`.
 //! - `reach`: the slots that the matches of a regular expression or of `|>` can reach.
 //! - `locate`: the slots that have the fields of plain search. `search` tests them, and `any_format` makes them labels.
 //! - `packed`: the shapes that `unpack` reads like `json`.
@@ -34,6 +34,7 @@ mod plan;
 mod probe;
 mod reach;
 mod regex_groups;
+mod regex_program;
 mod regexp_forms;
 mod search;
 mod shape_regex;

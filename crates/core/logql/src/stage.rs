@@ -25,7 +25,7 @@ pub mod path;
 mod pattern;
 mod pattern_filter;
 mod prefilter;
-pub mod regexp;
+mod regexp;
 pub mod search;
 mod sink;
 mod step;

@@ -4,8 +4,9 @@
 //! an address, and `"` cannot match in it. Where the bytes do not decide, the match stops and names the value.
 
 use regex_syntax::hir::{Hir, HirKind};
-use skald_logql::stage::regexp::program::{ClassRun, Instruction, compile, prefix};
 use skald_model::ByteSet;
+
+use super::regex_program::{ClassRun, Instruction, compile, prefix};
 
 /// One character of a line, or a value of at least one.
 #[derive(Clone, Copy)]

@@ -1,21 +1,14 @@
 //! `| regexp "(?P<name>…)"`: extracts named groups as labels. A line that does not match passes unchanged.
 
-mod backtrack;
-pub mod program;
-
-use std::ops::Range;
-
-use self::backtrack::{Backtracker, GaveUp};
 use super::{Needed, RowContext};
 use crate::{
     line_regex::LineRegex,
-    row::{NameId, Names, RowLabels, StreamView},
+    row::{NameId, Names},
 };
 
 #[derive(Clone, Debug)]
 pub(crate) struct Regexp {
     regex: LineRegex,
-    backtracker: Option<Box<Backtracker>>,
     /// Index and label of each needed group.
     groups: Vec<(usize, NameId)>,
     needed: Needed,
@@ -30,42 +23,19 @@ impl Regexp {
             return Err("at least one named capture must be supplied".to_owned());
         }
         groups.retain(|(_, name)| needed.may_come_from(*name, names));
-        let backtracker = Backtracker::new(pattern, regex.capture_names().count()).map(Box::new);
-        Ok(Self { regex, backtracker, groups, needed: needed.clone() })
+        Ok(Self { regex, groups, needed: needed.clone() })
     }
 
     pub(super) fn run(&mut self, row: &mut RowContext<'_>) {
         if self.groups.is_empty() {
             return;
         }
-        let line = row.line.get(row.original);
-        let found = self.backtracker.as_mut().map_or(Err(GaveUp), |backtracker| backtracker.find(line));
-        match (found, &self.backtracker) {
-            (Ok(false), _) => {}
-            (Ok(true), Some(backtracker)) => {
-                self.add(line, |group| backtracker.range(group), row.view, row.names, row.labels)
-            }
-            _ => {
-                let line = self.regex.view(line);
-                let Some(captures) = self.regex.captures(&line) else { return };
-                self.add(&line, |group| captures.range(group), row.view, row.names, row.labels);
-            }
-        }
-    }
-
-    /// Adds the groups of a match in `line` as labels.
-    fn add(
-        &self,
-        line: &[u8],
-        range_of: impl Fn(usize) -> Range<usize>,
-        view: &StreamView<'_>,
-        names: &mut Names,
-        labels: &mut RowLabels,
-    ) {
+        let line = self.regex.view(row.line.get(row.original));
+        let Some(captures) = self.regex.captures(&line) else { return };
         for &(group, name) in &self.groups {
-            let name = labels.parsed_name(view, names, name);
-            if self.needed.contains(name) && !labels.has_parsed(name) {
-                labels.add_parsed(name, &line[range_of(group)]);
+            let name = row.labels.parsed_name(row.view, row.names, name);
+            if self.needed.contains(name) && !row.labels.has_parsed(name) {
+                row.labels.add_parsed(name, &line[captures.range(group)]);
             }
         }
     }

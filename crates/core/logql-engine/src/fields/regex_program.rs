@@ -7,7 +7,7 @@ const INSTRUCTIONS_MAX: usize = 128;
 const ASCII: usize = 128;
 
 #[derive(Clone, Debug)]
-pub enum Instruction {
+pub(super) enum Instruction {
     Literal(Box<[u8]>),
     ClassRun(Box<ClassRun>),
     /// Records the position in a slot. Group `n` has the slots `2n` and `2n + 1`.
@@ -21,15 +21,13 @@ pub enum Instruction {
 
 /// A repetition of one class of characters.
 #[derive(Clone, Debug)]
-pub struct ClassRun {
-    pub members: [bool; ASCII],
+pub(super) struct ClassRun {
+    pub(super) members: [bool; ASCII],
     /// Whether the characters beyond ASCII are members, or `None` if only some are.
-    pub has_others: Option<bool>,
-    /// The character that is not a member, if there is only one.
-    only_stop: Option<u8>,
-    pub min: usize,
-    pub max: usize,
-    pub is_greedy: bool,
+    pub(super) has_others: Option<bool>,
+    pub(super) min: usize,
+    pub(super) max: usize,
+    pub(super) is_greedy: bool,
 }
 
 impl ClassRun {
@@ -42,25 +40,7 @@ impl ClassRun {
             HirKind::Literal(literal) if literal.0.len() == 1 => std::array::from_fn(|byte| byte as u8 == literal.0[0]),
             _ => return None,
         };
-        let mut stops = (0..ASCII as u8).filter(|&byte| !members[usize::from(byte)]);
-        let only_stop = stops.next().filter(|_| stops.next().is_none());
-        Some(Self { members, has_others: has_others(tree), only_stop, min: 1, max: 1, is_greedy: true })
-    }
-
-    /// Returns the length of the longest run at the start of `text`.
-    #[inline]
-    pub fn longest(&self, text: &[u8]) -> usize {
-        let text = &text[..text.len().min(self.max)];
-        let stop = match self.only_stop {
-            Some(stop) => memchr::memchr(stop, text),
-            None => text.iter().position(|&byte| !self.members[usize::from(byte) % ASCII]),
-        };
-        stop.unwrap_or(text.len())
-    }
-
-    /// Returns the length of the longest run at the end of `text`.
-    pub fn longest_at_end(&self, text: &[u8]) -> usize {
-        text.iter().rev().take(self.max).take_while(|&&byte| self.members[usize::from(byte) % ASCII]).count()
+        Some(Self { members, has_others: has_others(tree), min: 1, max: 1, is_greedy: true })
     }
 }
 
@@ -71,7 +51,7 @@ fn has_others(tree: &Hir) -> Option<bool> {
 }
 
 /// Appends the instructions for `tree`. Returns `None` if it has other constructs, or is too large.
-pub fn compile(tree: &Hir, program: &mut Vec<Instruction>) -> Option<()> {
+pub(super) fn compile(tree: &Hir, program: &mut Vec<Instruction>) -> Option<()> {
     match tree.kind() {
         HirKind::Empty => {}
         HirKind::Literal(literal) => program.push(Instruction::Literal(literal.0.clone())),
@@ -93,12 +73,12 @@ pub fn compile(tree: &Hir, program: &mut Vec<Instruction>) -> Option<()> {
 }
 
 /// Returns the first instruction that does more than record a position.
-pub fn first_test(program: &[Instruction]) -> Option<&Instruction> {
+fn first_test(program: &[Instruction]) -> Option<&Instruction> {
     program.iter().find(|instruction| !matches!(instruction, Instruction::Save(_)))
 }
 
 /// Returns the literal with which every match of `program` begins.
-pub fn prefix(program: &[Instruction]) -> Option<&[u8]> {
+pub(super) fn prefix(program: &[Instruction]) -> Option<&[u8]> {
     match first_test(program)? {
         Instruction::Literal(literal) => Some(literal),
         _ => None,
