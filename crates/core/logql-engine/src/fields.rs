@@ -1,14 +1,15 @@
-//! Field pushdown for lines stored as columns of fields: finds the slots of a shape that can affect a query's result.
+//! The query's side of a plan of columns: tells storage which values can affect the result. This is projection pushdown.
 //!
-//! Storage groups rows by these slots, and the ordinary stages run on one line per group. Reporting an unnecessary slot
-//! only costs time.
+//! Storage asks about each wanted path, such as `a.ns`, and gets the role of its label. Where paths do not settle what a
+//! parser finds, storage asks about whole shapes instead. It then groups the rows by the values that were named, and the
+//! ordinary stages run on one line for each group. Naming an unnecessary value only costs time.
 //!
 //! - `plan`: the sources and the role of each label, from one backward pass over the pipeline.
 //! - `parser`: the line that a parser reads, and the labels that it may set.
 //! - `label_test`: the filters on one label, which storage applies to a column before it groups rows.
 //! - `wanted`: the paths that the query reads, by which storage finds its columns.
 //! - `outline`: a shape apart from its page.
-//! - `marks`, `probe`: the slots that `json` and `logfmt` turn into used labels.
+//! - `probe`: the paths and the slots that `json` and `logfmt` turn into used labels. `marks` traces the slots.
 //! - `within_values`: the labels that these two may find within a value.
 //! - `pairs`: the conditions under which `logfmt` finds the same pairs in all lines of a text shape.
 //! - `inner_shape`, `slot_bytes`: the shape of the text within a JSON string.
@@ -58,7 +59,7 @@ use skald_logql::{
 };
 use skald_model::{
     Converter, FieldReader, KeyedValues, LabelTests, LineColumn, LineCondition, LineFilters, LineKind, LineShape,
-    MetadataUse, Outcome, QueryProfile, SampleCache, Searcher, ShapeUse, coverage::Mark,
+    MetadataUse, Outcome, PathUse, PathValue, QueryProfile, SampleCache, Searcher, ShapeUse, coverage::Mark,
 };
 
 use any_format::AnyFormat;
@@ -172,6 +173,14 @@ impl FieldReader for FieldQuery {
         self.plan.role(name, &self.taken).map(|_| self.plan.metadata_use(name))
     }
 
+    fn path_use(&mut self, value: &PathValue<'_>) -> PathUse {
+        match &self.any_format {
+            _ if !value.is_scalar => PathUse::compared(value),
+            Some(any_format) => any_format.path_use(&self.plan, &self.taken, value),
+            None => self.probe.path_use(&self.plan, &self.taken, value),
+        }
+    }
+
     fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
         let plan = &*self.plan;
         if plan.decolorizes && may_contain(shape, decolorize::ESCAPE) || plan.unpacks && !packed::is_packed(shape) {
@@ -277,6 +286,10 @@ impl LabelTests for FieldQuery {
         self.plan.label_tests[number].of_addresses(values)
     }
 
+    fn required(&self, number: usize) -> Option<&LineCondition> {
+        self.plan.label_tests[number].required_text()
+    }
+
     fn drops_numbers(&self, number: usize, range: RangeInclusive<f64>) -> bool {
         self.plan.label_tests[number].drops_all_in(&range)
     }
@@ -288,7 +301,7 @@ fn profile_of(plan: &FieldPlan, exception: Option<LineCondition>) -> QueryProfil
         wanted: wanted::of_parsers(plan),
         line_tests: plan.line_tests.clone(),
         search: plan.search.as_deref().map(ColumnSearch::profile),
-        drops_by_value: plan.label_tests.iter().any(|test| test.required != 0),
+        pair_labels: within_values::pair_labels(plan),
         keyed_labels: plan.keyed_labels().len(),
         separates_streams: plan.separates_streams,
         reads_lengths: plan.sample == Sample::Length,

@@ -49,7 +49,7 @@ marks! {
     Minutes,
     /// Only the lines with a hit were decoded from a page of text.
     TextHits,
-    /// The head of a page has shown that all rows fail a label filter.
+    /// The head of a page has shown that all rows fail a filter.
     HeadTest,
     /// Columns were searched for a line filter.
     LineTest,
@@ -63,6 +63,8 @@ marks! {
     ObjectSearch,
     /// The columns that a query reads were searched for the text that its label filters require.
     LabelSearch,
+    /// The values of a tested column were searched for the text that its label filters require.
+    ValueSearch,
     /// A label filter ran on a dictionary before the line filters.
     DictionaryTest,
     /// A label filter ran on the texts of a column.
@@ -77,16 +79,20 @@ marks! {
     FieldSlot,
     /// `field:value` ran on excerpts of lines.
     FieldExcerpt,
-    /// A view came from the shapes of a page.
+    /// A plan came from a path index that is derived from the shapes of a page.
     DerivedPaths,
-    /// A view came from the directory that a page stores.
+    /// A plan came from the path index that a page stores.
     StoredPaths,
-    /// A view has read copies of values within objects.
+    /// A plan has read extracted columns.
     Copies,
     /// Only some rows of a shape had such a value.
     OptionalCopy,
-    /// `field:value` ran on a view.
-    TermView,
+    /// `field:value` found its columns through the path index.
+    TermPaths,
+    /// A plan has read some rows by their paths, and the doubtful rows by their shapes.
+    DoubtfulShapes,
+    /// A plan has given whole lines to the parsers.
+    WholeLines,
     /// Objects were cut down to the members that the query reads.
     CutObjects,
     /// `pattern` was matched against a shape.

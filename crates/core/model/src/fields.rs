@@ -1,7 +1,7 @@
 //! The contract between storage that keeps the fields of lines as columns and a query that reads few of them.
 //!
-//! Storage passes each [`LineShape`] of a page to the query's [`FieldReader`], which names the values that can affect
-//! its result. Rows that agree in those values form a group ([`GroupedRows`]), and the query runs its normal stages on
+//! Storage shows the query's [`FieldReader`] each [`PathValue`] that it wants, and each [`LineShape`] that paths do not
+//! settle. The reader names the values that can affect its result. Rows that agree in those values form a group ([`GroupedRows`]), and the query runs its normal stages on
 //! one example line per group. Storage therefore needs no query language, and parsers and filters are implemented once.
 //!
 //! Filters come before that: storage deselects the rows that a [`LineTest`], a [`Searcher`] or the [`Outcome`] of one
@@ -25,7 +25,7 @@ pub use search::{
 };
 pub use shape::{ExampleLine, ExampleValue, LineKind, LineShape};
 pub use sink::{FIRST_CONTAINER, ShapeFields, ValueSink};
-pub use wanted::{Wanted, WantedPaths};
+pub use wanted::{PathUse, PathValue, Wanted, WantedPaths};
 
 use crate::{LineColumn, LineCondition, Rows};
 
@@ -140,7 +140,7 @@ pub struct Members {
     pub slot: usize,
     /// Their keys. Storage keeps each member whose key's letters and digits begin those of one of these. It cuts
     /// inner objects likewise: `UserAgent` keeps only `Agent` within `User`, and `User` keeps all of it.
-    pub keys: Vec<String>,
+    pub keys: Arc<[String]>,
 }
 
 /// The result of the filters on one label, for one value.
@@ -210,8 +210,9 @@ pub struct QueryProfile {
     pub line_tests: Vec<LineTest>,
     /// The same for its plain searches, as one.
     pub search: Option<SearchProfile>,
-    /// True if a [test](LabelTests::test) can give [`Outcome::Dropped`].
-    pub drops_by_value: bool,
+    /// The number of used labels that `logfmt` may set. It may find their pairs within the strings of JSON, unless that many
+    /// paths [hide](PathUse::Read::hides_pair) them.
+    pub pair_labels: usize,
     /// The number of labels whose values only name the series of a row.
     pub keyed_labels: usize,
     /// True if a group must not span streams, even if they agree in all labels that the query reads.
@@ -234,6 +235,11 @@ pub trait FieldReader {
 
     /// The use of the metadata with this `name`; `None`: the query reads neither that nor such a stream label.
     fn label_use(&self, name: &str) -> Option<MetadataUse>;
+
+    /// The use of a value at one of the [wanted](QueryProfile::wanted) paths.
+    fn path_use(&mut self, _value: &PathValue<'_>) -> PathUse {
+        PathUse::Doubtful
+    }
 
     /// The slots that the query reads; `None`: it needs whole lines.
     fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>>;
@@ -278,6 +284,11 @@ pub trait LabelTests {
 
     /// Like [`LabelTests::test`], for addresses; `None`: the test needs their text.
     fn test_addresses(&self, number: usize, values: &[Ipv4Addr]) -> Option<Vec<Outcome>>;
+
+    /// A condition that every value meets for which test `number` does not give [`Outcome::Dropped`], if there is one.
+    fn required(&self, _number: usize) -> Option<&LineCondition> {
+        None
+    }
 
     /// True if test `number` gives [`Outcome::Dropped`] for every plain decimal number in `range`.
     fn drops_numbers(&self, number: usize, range: RangeInclusive<f64>) -> bool;

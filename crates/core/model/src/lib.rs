@@ -71,9 +71,9 @@ pub use error_code::ErrorCode;
 pub use fields::{
     Converter, ExampleLine, ExampleValue, Excerpt, FIRST_CONTAINER, FieldConditions, FieldLocations, FieldReader,
     Findings, GroupedRows, HashedSlot, HashedString, Hidden, KeyedSlot, KeyedValues, LabelTests, Lacking, LineFilters,
-    LineKind, LineShape, LineTest, Members, MetadataRole, MetadataUse, Outcome, QueryProfile, SampleCache,
-    SearchProfile, SearchTree, Searcher, ShapeFields, ShapeUse, Shown, TermConditions, TermProfile, TestedSlot,
-    ValueSink, Wanted, WantedPaths, Word,
+    LineKind, LineShape, LineTest, Members, MetadataRole, MetadataUse, Outcome, PathUse, PathValue, QueryProfile,
+    SampleCache, SearchProfile, SearchTree, Searcher, ShapeFields, ShapeUse, Shown, TermConditions, TermProfile,
+    TestedSlot, ValueSink, Wanted, WantedPaths, Word,
 };
 pub use hyper_log_log::{HyperLogLog, SizedHyperLogLog};
 pub use label_texts::LabelTexts;

@@ -14,46 +14,38 @@
 //! A *cell* is the value of one row in one column: that of row 2 in `took` has *position* 1. The *head* of a page lists
 //! its shapes and describes its columns, whose bytes are the *payloads*. `docs/format/columns.md` works through a page.
 //!
-//! - `read`: searches, groups and restores the rows of such a page, in either format.
-//! - `encoding`: the encodings of one column.
 //! - `shapes`, `ending`: sets of shapes, and the rules that end the values in their slots.
-//! - `parse`, `matcher`: find the values of a line, for the writer.
-//! - `write`: cuts the lines of a page into shapes and columns, in format 2 only.
-//! - `directory`: the shapes and heads of format 1, which are a block of the index.
-//! - `description`: those of format 2, which belong to each page. `analysis`: what a query has found out about them.
-//! - `path_tree`: the paths that a description has, for pages without a stored directory.
-//! - `offsets`: the start of each column in a head, which the index keeps for later queries.
-//! - `locations`: the shapes and columns of a page in which a searched text may be.
+//! - `encoding`: the encodings of one column.
+//! - `description`: the shapes and column heads of a page of format 2. `fields_block` has them for format 1.
+//! - `page_head`, `slot_columns`, `column_heads`, `offsets`: decode these, and find the column of each slot.
+//! - `paths`, `path_tree`: the *path index*, which finds the columns of a JSON or `logfmt` key without the shapes.
+//! - `template`, `literal`, `locator`: the fixed texts of a shape's lines, and the slots that a searched text can touch.
+//! - `page_shape`: a shape as a query sees it.
 //!
-//! The writer verifies each page by restoring it before it stores it.
+//! Nothing here reads a payload. [`crate::execute`] does that, and [`crate::write::columns`] writes such pages.
 
-mod analysis;
+pub(crate) mod column_heads;
 pub(crate) mod description;
-mod directory;
 pub(crate) mod encoding;
 pub(crate) mod ending;
-mod locations;
-pub(crate) mod matcher;
+mod fields_block;
+pub(crate) mod literal;
+pub(crate) mod locator;
 mod offsets;
-pub(crate) mod parse;
+pub(crate) mod page_head;
+pub(crate) mod page_shape;
 mod path_tree;
-mod read;
+pub(crate) mod paths;
 pub(crate) mod shapes;
-pub(crate) mod write;
+mod slot_columns;
+pub(crate) mod template;
 
 use hashbrown::HashMap;
 
-use crate::hasher::BuildSliceHasher;
-pub(crate) use analysis::Analysis;
+use crate::encoding::hasher::BuildSliceHasher;
 pub use description::{DescriptionCache, PageDescription};
-pub(crate) use directory::{FieldsDirectory, PageFields, PlannedFields};
+pub(crate) use fields_block::{FieldsDirectory, PageFields, PlannedFields};
 pub(crate) use offsets::{HeadOffsets, SharedOffsets};
-pub use read::Selection;
-pub(crate) use read::{
-    Destination, HeadSummary, KeyedGroups, KeyedPartition, Loads, OpenPage, Outcomes, PageTerm, Partition, Projection,
-    TermRows, View,
-    paths::{DirectoryCheck, StoredDirectory},
-};
 
 /// Maximum shapes per page. Lines of further shapes are kept whole.
 pub(crate) const SHAPES_MAX: usize = 4000;

@@ -20,78 +20,77 @@
 //! - [`sort_rows`], [`merge()`]: sort and deduplicate rows.
 //! - [`verify()`], [`describe()`]: check a whole object, and describe it for people.
 //!
-//! Below these, `codec` compresses chunks and `chunk_encoding` encodes timestamps and metadata. Lines are encoded by
-//! `extract` (as text) or by `columns`, and `filter` builds the text filters.
+//! The modules, each of which uses only those above it:
+//!
+//! | Module | Job |
+//! |---|---|
+//! | `encoding` | compresses and encodes bytes, numbers and texts |
+//! | `rows` | sorts, merges and deduplicates rows in memory |
+//! | `object` | lays out an object: its directory, sections and pages |
+//! | `columns` | describes a page whose lines are stored as shapes and columns |
+//! | `indexes` | counts rows, and rules out pages, without reading them |
+//! | `section`, `summary` | store these structures for one section, and for a window |
+//! | `select` | selects the pages and chunks that a query may read |
+//! | `plan` | compiles a query to the columns that it reads in one page |
+//! | `execute` | runs such a plan on the fetched bytes |
+//! | `read` | asks for the bytes of a plan, and then for its answer |
+//! | `write`, `inspect` | write, verify and describe objects |
 //!
 //! The crate does no I/O (callers fetch the ranges) and is unaware of object keys, the catalog and matchers. Every
 //! decoder is safe on hostile input: it returns a [`SegmentError`], never panics, and allocates only in proportion to
 //! its input.
-mod adopt;
-mod append;
-mod bits;
-mod blocks;
-mod buffer;
-mod chunk_encoding;
-mod chunks;
-mod civil;
-mod codec;
 mod columns;
-mod describe;
-mod directory;
-mod entry;
+mod encoding;
 mod error;
-mod extract;
-mod filter;
-mod format;
-mod full_text;
-mod hasher;
-mod histogram;
-mod index;
-mod label_filter;
-mod merge;
-mod minutes;
-mod page;
+mod execute;
+mod indexes;
+mod inspect;
+mod object;
 mod plan;
 mod read;
-mod sketch;
-mod sort;
-mod streams;
+mod rows;
+mod section;
+mod select;
 mod summary;
-mod verify;
-mod writer;
+mod write;
 
-pub use adopt::is_worth_adopting;
-pub use chunk_encoding::range::{Prefix, ValueRange};
-pub use codec::Codec;
-pub use columns::{DescriptionCache, PageDescription, Selection};
-pub use describe::{ColumnShare, Description, describe};
-pub use directory::{CommitInfo, Directory, Located, Receipt};
-pub use entry::{Level, SectionEntry, SectionKey};
+pub use columns::{DescriptionCache, PageDescription};
+pub use encoding::chunk_encoding::range::{Prefix, ValueRange};
+pub use encoding::codec::Codec;
 pub use error::{Fault, Location, SegmentError, WriteError};
-pub use filter::{
+pub use execute::{Matching, Selection};
+pub use indexes::filter::{
     FilterPlan, FilterResult, PageFacts, Requirement, TextFilters, Transposer, Unit, UnitBuilder, UnitExtent, UnitList,
     UnitLookup, UnitRun, Verdict,
 };
-pub use full_text::{FullTextCheck, FullTextIndex, PageHits, PostingLookup, VocabularyLookup, WordQuery};
-pub use histogram::{Histogram, HistogramCell};
-pub use index::streams::{IndexPart, StreamIndex};
-pub use index::tables::{FORMAT_BYTES, format_of};
-pub use index::{IndexSize, SectionIndex};
-pub use label_filter::LabelFilter;
-pub use merge::{Merge, MergeStats, RowSource, merge};
-pub use page::{Chunk, Column, PageMeta};
-pub use plan::{Columns, LineSelection, MetadataSelection, ReadPlan, SketchPlan, plan_read, plan_streams};
+pub use indexes::full_text::{FullTextCheck, FullTextIndex, PageHits, PostingLookup, VocabularyLookup, WordQuery};
+pub use indexes::histogram::{Histogram, HistogramCell};
+pub use indexes::sketch::ValueSketch;
+pub use indexes::streams::{Grouping, LabelTest, Stream, StreamBlock, StreamMeta, StreamSet, Streams};
+pub use inspect::describe::{ColumnShare, Description, describe};
+pub use inspect::verify::{Verification, verify, verify_checksums};
+pub use object::adopt::is_worth_adopting;
+pub use object::directory::{CommitInfo, Directory, Located, Receipt};
+pub use object::entry::{Level, SectionEntry, SectionKey};
+pub use object::label_filter::LabelFilter;
+pub use object::page::{Chunk, Column, PageMeta};
+pub use plan::Precision;
 pub use read::{
-    ColumnPage, Found, Grouped, Groups, Inspect, Lines, Matches, Matching, MissingRanges, PageFeatures, PageGroups,
-    PageOperation, PageRead, PageReader, Precision, Reduction, Reply, RowTest,
+    ColumnPage, Found, Grouped, Groups, Inspect, Lines, Matches, MissingRanges, PageGroups, PageOperation, PageReader,
+    Reply,
 };
-pub use sketch::ValueSketch;
-pub use sort::{SortedRows, sort_rows};
-pub use streams::{Grouping, LabelTest, Stream, StreamBlock, StreamMeta, StreamSet, Streams};
+pub use rows::merge::{Merge, MergeStats, RowSource, merge};
+pub use rows::sort::{SortedRows, sort_rows};
+pub use section::streams::{IndexPart, StreamIndex};
+pub use section::tables::{FORMAT_BYTES, format_of};
+pub use section::{IndexSize, SectionIndex};
+pub use select::{
+    Columns, LineSelection, MetadataSelection, PageFeatures, PageRead, ReadPlan, Reduction, RowTest, SketchPlan,
+    plan_read, plan_streams,
+};
 pub use summary::{Resolution, SectionSpan, Summary, SummaryBuilder, is_worth_summarising};
-pub use verify::{Verification, verify, verify_checksums};
-pub use writer::group::{FLUSHED_GROUP_BYTES, GROUP_BYTES};
-pub use writer::{Arrivals, GROWN_PAGE_BYTES, ObjectWriter, PACK_BYTES, WriterOptions};
+pub use write::group::{FLUSHED_GROUP_BYTES, GROUP_BYTES};
+pub use write::{Arrivals, GROWN_PAGE_BYTES, ObjectWriter, PACK_BYTES, WriterOptions};
 
 /// Number of bytes that a reader first fetches from the end of an unknown object. They contain the directory and the
 /// index regions of most objects.

@@ -1,204 +1,149 @@
-//! Plans a read: the pages of a section that a query needs, and the byte ranges of each.
+//! Compiles a query to the columns that it reads in one page. This is the physical plan of a query engine.
+//!
+//! A page has a column for each field, and a query needs few of them. The plan names the query's filters, group keys and
+//! samples, each with its columns. It is plain data, made from heads alone. So the bytes to fetch are known before any row
+//! is read, and [`crate::execute`] can reach no others.
+//!
+//! ```text
+//! sum by (path) (count_over_time({app="shop"} | json | status >= 500 [1m]))
+//!
+//! filter   status   column 4, in the rows of all codes
+//! key      path     column 2, in the rows of the codes 1 and 3
+//! example  {"path":"_","status":_} for the codes 1 and 3, and {"status":_} for the others
+//! bytes    the minutes of the rows, their codes, and the payloads of the columns 2 and 4
+//! ```
+//!
+//! Storage knows no LogQL. It groups the rows that the query cannot tell apart, and the ordinary stages then run on one
+//! *example* line for each group. Groups that differ only in their keys share an example.
+//!
+//! Planning may need bytes itself: the path index, or a description that is not in the section's index. It then stops with
+//! [`crate::Fault::NotFetched`], and begins again once they have arrived.
+//!
+//! # Reading path
+//!
+//! 1. `crates/core/logql-engine/src/fields/plan/backward.rs`: `run()` goes from the result of a query back to the stored
+//!    line, and gives each label its role: tested, keyed, sampled or compared. That holds for all pages.
+//! 2. [`crate::plan::query`]: `plan()` lists the steps of planning one page.
+//! 3. [`crate::plan::paths`]: `paths()` looks up the columns of those labels in the page's path index.
+//! 4. [`crate::plan::fields`]: `add_shapes()` asks the query about the shapes of the remaining rows, as `pattern` and
+//!    `regexp` need. `finish()` turns both answers into filters, keys and samples.
+//! 5. [`crate::plan::inputs`]: `column()` hands out the handle of a column, and thereby adds its bytes to the fetch.
+//! 6. [`crate::read::reader`]: `ask()` returns the bytes that the plan lacks, or else runs it.
+//! 7. [`crate::execute::query`]: `groups()` lists the steps of running it.
+//! 8. `crates/core/logql-engine/src/eval/range_state/groups.rs`: `push_groups()` runs the stages on the examples, and adds
+//!    the rows of each group to its series.
 
-mod filter;
-mod sketches;
+mod fields;
+mod grouping;
+mod inputs;
+mod labels;
+mod line_filters;
+mod paths;
+mod planner;
+mod printing;
+mod query;
+mod search;
+mod terms;
+mod times;
 
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
-use skald_model::{Labels, TimeSet, Timestamp};
+use skald_model::{FieldReader, LineCondition, coverage::Mark};
 
-use crate::{
-    columns::description::PlannedShapes,
-    entry::is_before,
-    index::SectionIndex,
-    page::{Chunk, Column, PAGE_SHAPES, PageMeta},
-    read::{PageRead, PageStreams, PlannedChunk, ranges_of},
-    streams::StreamSet,
-};
-pub use sketches::SketchPlan;
+use crate::{error::SegmentError, select::FetchedPage};
+pub(crate) use fields::{FieldsPlan, HashedLabel, KeyColumn, TestPlan};
+pub(crate) use grouping::{Grouping, MemberText};
+pub(crate) use inputs::{Codes, ColumnHandle, ColumnRead, Holders, Inputs, Needs, Place};
+pub(crate) use labels::LabelPlan;
+pub(crate) use line_filters::LineFilterPlan;
+use planner::QueryPlanner;
+pub(crate) use printing::{Measuring, Printing};
+pub(crate) use query::QueryPlan;
+pub(crate) use search::SearchPlan;
+pub(crate) use search::{ColumnSearch, Goal, Hit, LiteralLocations, Node, Searched};
+pub(crate) use terms::{TermColumns, TermPlan};
+pub use times::Precision;
 
-/// The metadata columns to read.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum MetadataSelection {
-    /// Every key.
-    All,
-    /// No key.
-    None,
-    /// These keys.
-    Keys(Vec<String>),
+/// Plans one operation on a page, and collects the bytes that it reads.
+pub struct PagePlanner<'p, 'a> {
+    pub(crate) page: &'p FetchedPage<'a>,
+    /// False if no further bytes will come, so that the plan must do without the optional chunks that are missing.
+    may_fetch: bool,
+    /// The plans of queries from earlier rounds.
+    known: &'p mut Vec<Arc<QueryPlan>>,
+    pub(crate) ranges: Vec<Range<u64>>,
+    /// True if the plan may still change, because it needs extracted columns whose checksum is not verified yet.
+    pub(crate) is_provisional: bool,
 }
 
-/// The part of the lines to read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LineSelection {
-    /// The whole lines.
-    Whole,
-    /// Only their lengths. Rows get zero-filled lines of the stored length.
-    Lengths,
-    /// Nothing. Rows get empty lines.
-    None,
-}
-
-/// The columns to read. Timestamps and the values of demoted labels are always read.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Columns {
-    /// The lines.
-    pub lines: LineSelection,
-    /// Structured metadata.
-    pub metadata: MetadataSelection,
-    /// Whether to read arrival numbers. Otherwise they are 0.
-    pub arrivals: bool,
-}
-
-impl Columns {
-    /// All columns, as needed by a merge.
-    pub const ALL: Self = Self { lines: LineSelection::Whole, metadata: MetadataSelection::All, arrivals: true };
-}
-
-/// Plan for reading one section.
-#[derive(Clone, Debug)]
-pub struct ReadPlan {
-    /// The pages in row order. Each can be fetched and decoded independently.
-    pub pages: Vec<PageRead>,
-    /// Number of selected streams with rows in the time range.
-    pub streams: usize,
-    /// Number of pages skipped because they have no rows in the time range.
-    pub skipped_by_time: usize,
-    /// Number of pages in the time range skipped because they have no rows of a selected stream.
-    pub skipped_by_labels: usize,
-}
-
-/// Plans the read of `columns` for the `selected` streams in `from..to`. A `to` of [`Timestamp::MAX`] is unbounded.
-pub fn plan_read(
-    index: &SectionIndex,
-    selected: &dyn Fn(&Labels) -> bool,
-    from: Timestamp,
-    to: Timestamp,
-    columns: &Columns,
-) -> ReadPlan {
-    let selected = index.streams.all().filter(|number| {
-        let stream = index.streams.get(number);
-        overlaps(from, to, stream.tmin, stream.tmax) && selected(&stream.labels())
-    });
-    plan_streams(index, &selected, &TimeSet::union([(from, to)]), columns)
-}
-
-fn overlaps(from: Timestamp, to: Timestamp, tmin: Timestamp, tmax: Timestamp) -> bool {
-    tmax >= from && is_before(tmin.0, to)
-}
-
-/// Like [`plan_read`], but for any number of time ranges and for streams that are `selected` already. Builds no labels.
-pub fn plan_streams(index: &SectionIndex, selected: &StreamSet, times: &TimeSet, columns: &Columns) -> ReadPlan {
-    let matching = selected.filter(|number| times.overlaps(index.streams.get(number).times()));
-    let times = Arc::new(times.clone());
-    let mut pages = Vec::new();
-    let mut skipped_by_time = 0;
-    let mut skipped_by_labels = 0;
-    for (number, page) in index.pages.iter().enumerate() {
-        if !times.overlaps((page.tmin, page.tmax.next())) {
-            skipped_by_time += 1;
-            continue;
-        }
-        let (selection, span) = select(index, page, &matching, &times);
-        if selection.is_empty() {
-            skipped_by_labels += 1;
-            continue;
-        }
-        let chunks = chunks(index, page, columns, &demoted_keys(index, &selection));
-        let optional = |column| page.chunks.iter().find(|it| it.column == column).map(|it| planned(index, it));
-        pages.push(PageRead {
-            page: number as u32,
-            ranges: ranges_of(&chunks),
-            section: index.key.clone(),
-            encoding: page.encoding,
-            fields: index.fields_of(page),
-            shapes: index
-                .head_offsets
-                .get(number)
-                .and_then(|offsets| PlannedShapes::new(&page.head, offsets))
-                .filter(|_| page.encoding == PAGE_SHAPES),
-            reads_lines: columns.lines != LineSelection::None,
-            rows: page.rows as usize,
-            line_bytes: page.line_bytes,
-            span,
-            selection,
-            times: times.clone(),
-            tests: Vec::new(),
-            is_verbatim: index.is_verbatim(),
-            lacking: Vec::new(),
-            indexed: None,
-            blank_lines: columns.lines == LineSelection::Lengths,
-            is_summarised: false,
-            chunks,
-            minutes: optional(Column::MINUTES),
-            directory: optional(Column::PATHS),
-            copies: optional(Column::COPIES),
-        });
+impl<'p, 'a> PagePlanner<'p, 'a> {
+    pub(crate) fn new(page: &'p FetchedPage<'a>, may_fetch: bool, known: &'p mut Vec<Arc<QueryPlan>>) -> Self {
+        Self { page, may_fetch, known, ranges: Vec::new(), is_provisional: false }
     }
-    let streams = matching.len();
-    ReadPlan { pages, streams, skipped_by_time, skipped_by_labels }
-}
 
-/// Returns the rows of matching streams in `page` that may be in `times`, relative to the page's first row. Also
-/// returns the earliest and latest timestamp that they may have.
-fn select(
-    index: &SectionIndex,
-    page: &PageMeta,
-    matching: &StreamSet,
-    times: &TimeSet,
-) -> (PageStreams, (Timestamp, Timestamp)) {
-    let end = page.first_row + u64::from(page.rows);
-    let mut selection = PageStreams::new(&index.streams);
-    let mut span = (Timestamp::MAX, Timestamp::MIN);
-    for number in matching.within(page.first_stream as usize..page.last_stream as usize + 1) {
-        let meta = index.streams.get(number);
-        let first = meta.tmin.max(page.tmin);
-        let last = meta.tmax.min(page.tmax);
-        if !times.overlaps((first, last.next())) {
-            continue;
+    /// Plans to read all selected chunks.
+    pub(crate) fn whole_page(&mut self) {
+        let FetchedPage { read, fetched, .. } = *self.page;
+        if fetched.ranges.is_empty() {
+            self.ranges.extend(read.ranges.iter().cloned());
+        } else {
+            self.ranges.extend(read.chunks.iter().map(|planned| planned.range()));
         }
-        span = (span.0.min(first), span.1.max(last));
-        let start = meta.first_row.max(page.first_row) - page.first_row;
-        let end = (meta.first_row + meta.rows).min(end) - page.first_row;
-        selection.push(number, start as usize..end as usize);
     }
-    (selection, span)
-}
 
-/// Returns the metadata columns that hold the demoted labels of the selected streams.
-fn demoted_keys(index: &SectionIndex, selection: &PageStreams) -> Vec<Column> {
-    let names = index.streams.demoted().iter().filter(|name| selection.has_demoted(name));
-    names.filter_map(|name| index.key_number(name)).map(Column::Metadata).collect()
-}
-
-/// Returns the chunks of the selected and the `demoted` columns.
-fn chunks(index: &SectionIndex, page: &PageMeta, columns: &Columns, demoted: &[Column]) -> Vec<PlannedChunk> {
-    let selected =
-        page.chunks.iter().filter(|chunk| is_selected(index, chunk, columns) || demoted.contains(&chunk.column));
-    selected.map(|chunk| planned(index, chunk)).collect()
-}
-
-fn planned(index: &SectionIndex, chunk: &Chunk) -> PlannedChunk {
-    let key = match chunk.column {
-        Column::Metadata(key) => Some(index.keys[key as usize].clone()),
-        _ => None,
-    };
-    PlannedChunk { chunk: *chunk, key, offset: index.data_offset + chunk.offset }
-}
-
-fn is_selected(index: &SectionIndex, chunk: &Chunk, columns: &Columns) -> bool {
-    match chunk.column {
-        Column::Timestamps => true,
-        Column::LineLengths => columns.lines != LineSelection::None,
-        Column::Lines | Column::Identifiers | Column::Numbers => columns.lines == LineSelection::Whole,
-        // A columnar page derives its line lengths from the fields.
-        Column::Fields | Column::Payload(_) => columns.lines != LineSelection::None,
-        Column::Arrivals => columns.arrivals,
-        Column::Metadata(key) => match &columns.metadata {
-            MetadataSelection::All => true,
-            MetadataSelection::None => false,
-            MetadataSelection::Keys(keys) => keys.iter().any(|k| **k == *index.keys[key as usize]),
-        },
-        Column::Other(_) => false,
+    /// Plans to select rows by their times. Returns the precision that they will have.
+    pub(crate) fn times(&mut self, wanted: Precision) -> Result<Precision, SegmentError> {
+        times::plan(self.page, wanted, &mut self.ranges)
     }
+
+    /// Plans to find the rows that may meet `condition`.
+    pub(crate) fn search(&mut self, condition: &LineCondition) -> Result<SearchPlan, SegmentError> {
+        let mut planner = QueryPlanner::new(self.page, self.may_fetch);
+        let search = planner.search_all(condition, Goal::Narrow);
+        self.ranges.append(&mut planner.inputs.ranges);
+        let search = search?;
+        self.ranges.append(&mut planner.finish()?.ranges);
+        Ok(search)
+    }
+
+    /// Plans to group the rows for `reader`, whose query implies `condition`.
+    pub(crate) fn query(
+        &mut self,
+        reader: &mut dyn FieldReader,
+        condition: &LineCondition,
+    ) -> Result<Arc<QueryPlan>, SegmentError> {
+        let mut planner = QueryPlanner::new(self.page, self.may_fetch);
+        let known = self.known.iter().position(|plan| Arc::ptr_eq(&plan.profile, reader.profile()));
+        let known = known.map(|at| self.known.swap_remove(at));
+        let plan = match known.filter(|plan| !plan.needs.reads_extracted || planner.may_use_extracted()) {
+            Some(plan) => plan,
+            None => {
+                let planned = QueryPlan::plan(&mut planner, reader, condition);
+                self.ranges.append(&mut planner.inputs.ranges);
+                Arc::new(planned?)
+            }
+        };
+        self.ranges.extend(plan.needs.ranges.iter().cloned());
+        let FetchedPage { read, fetched, .. } = *self.page;
+        let lacks_extracted = read.copies.as_ref().is_some_and(|planned| !fetched.has(&planned.range()));
+        Mark::Copies.hit_if(plan.needs.reads_extracted);
+        self.is_provisional |= plan.needs.reads_extracted && lacks_extracted;
+        if self.may_fetch {
+            self.known.push(plan.clone());
+        }
+        Ok(plan)
+    }
+}
+
+/// Plans a query in a page whose chunks are all at hand, for the rows that have one of the ascending `codes`.
+pub(crate) fn plan_among(
+    page: &FetchedPage<'_>,
+    codes: Vec<usize>,
+    reader: &mut dyn FieldReader,
+    condition: &LineCondition,
+) -> Result<QueryPlan, SegmentError> {
+    let mut planner = QueryPlanner::new(page, false);
+    planner.head()?;
+    planner.codes = codes;
+    QueryPlan::plan(&mut planner, reader, condition)
 }

@@ -17,15 +17,19 @@ pub use builder::SummaryBuilder;
 pub use header::SectionSpan;
 
 use crate::{
-    blocks::{self, Block},
+    encoding::{
+        blocks::{self, Block},
+        format,
+    },
     error::{Fault, SegmentError},
-    format,
-    histogram::Histogram,
-    index::{
+    indexes::{
+        histogram::Histogram,
+        streams::{LabelTest, StreamBlock, Streams},
+    },
+    section::{
         format1_streams::decode_streams,
         streams::{STREAM_ROOT, StreamIndex, is_part},
     },
-    streams::{LabelTest, StreamBlock, Streams},
 };
 use header::Header;
 

@@ -1,10 +1,10 @@
-//! The slots of a shape that `| fields` turns into used labels, if it is the only parser of a query.
+//! The paths, and the slots of a shape, that `| fields` turns into used labels, if it is the only parser of a query.
 
 use skald_logql::field_names;
-use skald_model::{Hidden, LineCondition, LineShape, ShapeUse};
+use skald_model::{Hidden, LineCondition, LineShape, PathUse, PathValue, ShapeUse};
 
 use super::{
-    locate::{FieldLocator, Located, excerpt_of, members_of, slots_of},
+    locate::{FieldLocator, Located, PathField, excerpt_of, members_of, slots_of},
     plan::FieldPlan,
 };
 
@@ -29,6 +29,18 @@ impl AnyFormat {
         let words = |name: &String| LineCondition::all(name.split('_').map(|it| LineCondition::literal(it.as_bytes())));
         let escape: &[u8] = if self.names.iter().all(|name| name.is_ascii()) { br"\u00" } else { br"\u" };
         LineCondition::any(self.names.iter().map(words).chain([LineCondition::literal(escape)]))
+    }
+
+    /// Returns the use of a scalar at one path. `taken` is as for [`FieldPlan::role`].
+    pub(super) fn path_use(&self, plan: &FieldPlan, taken: &[String], value: &PathValue<'_>) -> PathUse {
+        match self.locator.locate_path(value) {
+            PathField::Unwanted => PathUse::Ignored,
+            PathField::Wrapper => PathUse::Doubtful,
+            PathField::Named(name, true) if !self.is_bound => {
+                plan.use_path(value, &field_names::label(&name), taken, true, false)
+            }
+            PathField::Named(..) => PathUse::compared(value),
+        }
     }
 
     /// Returns `None` if the query needs whole lines. `taken` is as for [`FieldPlan::role`].

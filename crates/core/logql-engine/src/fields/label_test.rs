@@ -6,11 +6,12 @@ use skald_logql::{
     MatchOp,
     analysis::value_prefixes,
     ip::IpMatcher,
+    required::regex_condition,
     row::Names,
     stage::{LabelFilterExec, wildcard_bytes_min},
     syntax::ast::LabelFilter,
 };
-use skald_model::Outcome;
+use skald_model::{LineCondition, Outcome};
 
 /// A class has one bit for each comparison.
 const COMPARISONS_MAX: usize = Outcome::CLASSES.ilog2() as usize;
@@ -24,11 +25,13 @@ pub(super) struct LabelTest {
     pub(super) required: u8,
     /// For each required matcher that has any, the prefixes of the values that pass.
     prefixes: OnceLock<Vec<Vec<Vec<u8>>>>,
+    required_text: OnceLock<LineCondition>,
 }
 
 impl LabelTest {
     pub(super) fn new(label: &str) -> Self {
-        Self { label: label.to_owned(), comparisons: Vec::new(), required: 0, prefixes: OnceLock::new() }
+        let (prefixes, required_text) = Default::default();
+        Self { label: label.to_owned(), comparisons: Vec::new(), required: 0, prefixes, required_text }
     }
 
     /// Adds a comparison. Returns false if there is no room for it.
@@ -52,6 +55,24 @@ impl LabelTest {
         });
         let fits = |prefix: &Vec<u8>| prefix.starts_with(start) || start.starts_with(prefix);
         of_matchers.iter().any(|prefixes| !prefixes.iter().any(fits))
+    }
+
+    /// Returns a condition that a stored value meets unless the query drops its row.
+    pub(super) fn required_text(&self) -> Option<&LineCondition> {
+        let condition = self.required_text.get_or_init(|| {
+            let of_comparison = |(bit, comparison): (usize, &LabelFilter)| match comparison {
+                LabelFilter::Matcher(matcher) if self.required & (1 << bit) != 0 => match matcher.op() {
+                    MatchOp::Eq => LineCondition::literal(matcher.value().as_bytes()),
+                    MatchOp::Re => regex_condition(matcher.value()),
+                    MatchOp::Ne | MatchOp::NotRe => LineCondition::Always,
+                },
+                _ => LineCondition::Always,
+            };
+            // Only the stages know what a value with escapes gives.
+            let texts = LineCondition::all(self.comparisons.iter().enumerate().map(of_comparison));
+            LineCondition::any([texts, LineCondition::literal(*b"\\")])
+        });
+        (*condition != LineCondition::Always).then_some(condition)
     }
 
     /// Returns whether every value passes that is not empty.

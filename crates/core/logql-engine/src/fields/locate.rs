@@ -14,12 +14,13 @@ use skald_logql::{
     field_names,
     stage::{
         FieldParser,
-        line_fields::{access, json::WRAPPER_KEY},
+        decolorize::ESCAPE,
+        line_fields::{self, access, json::WRAPPER_KEY},
     },
 };
-use skald_model::{ByteSet, Excerpt, Hidden, LineKind, LineShape, Members};
+use skald_model::{ByteSet, Excerpt, Hidden, LineKind, LineShape, Members, PathValue};
 
-use super::{inner_shape::InnerShape, slot_bytes::SlotBytes, within_values::kept_bytes};
+use super::{inner_shape::InnerShape, pairs::SPECIAL, slot_bytes::SlotBytes, within_values::kept_bytes};
 use json::JsonShape;
 
 /// Size limit of the cache of shapes.
@@ -62,6 +63,15 @@ pub struct Located<'a> {
     pub hidden: Option<Hidden>,
 }
 
+/// The field that the reader finds at one path.
+pub(super) enum PathField {
+    Unwanted,
+    /// The value wraps a line, whose fields only the shapes show.
+    Wrapper,
+    /// Its name, and whether the reader takes the value as it is stored, apart from its escapes.
+    Named(String, bool),
+}
+
 /// The names that [select](field_names::selects) the fields to locate; `None`: all.
 #[derive(Debug)]
 struct Wanted(Option<Vec<String>>);
@@ -102,6 +112,23 @@ impl FieldLocator {
     /// Leaves out the fields of text within a wrapper, which neither `json` nor `logfmt` finds.
     pub fn ignore_wrapped_text(&mut self) {
         self.reads_wrapped_text = false;
+    }
+
+    /// Returns the field of a scalar at one path.
+    pub(super) fn locate_path(&self, value: &PathValue<'_>) -> PathField {
+        let mut name = None;
+        let visit = &mut |field: skald_logql::stage::Field<'_>| {
+            name = Some(field.name).filter(|name| self.wanted.has(name)).map(str::to_owned);
+        };
+        if value.is_pair {
+            line_fields::line_fields(value.line, visit);
+        } else if line_fields::json::fields(value.line, None, visit).is_some() {
+            return PathField::Wrapper;
+        }
+        // The reader removes colour codes from text, and a value without quotes could end its pair or begin another.
+        let may_change =
+            value.is_pair && (value.bytes.contains(ESCAPE) || !value.is_quoted && value.bytes.meets(SPECIAL));
+        name.map_or(PathField::Unwanted, |name| PathField::Named(name, !may_change))
     }
 
     /// Returns the wanted fields of `shape`. `None` stands for the lines that have no shape.

@@ -16,7 +16,9 @@ use skald_logql::{
         pattern::PatternToken,
     },
 };
-use skald_model::{HashedSlot, KeyedSlot, LineTest, MetadataRole, MetadataUse, QueryProfile, ShapeUse, TestedSlot};
+use skald_model::{
+    HashedSlot, KeyedSlot, LineTest, MetadataRole, MetadataUse, PathUse, PathValue, QueryProfile, ShapeUse, TestedSlot,
+};
 
 use super::{
     label_test::LabelTest,
@@ -243,6 +245,29 @@ impl FieldPlan {
     pub(super) fn test_of(&self, name: &str, taken: &[String]) -> Option<usize> {
         let test = self.label_tests.iter().position(|test| test.label == name);
         test.filter(|_| taken.iter().all(|taken| taken != name))
+    }
+
+    /// Returns the use of a `value` that is the only source of the label `name`, and gives no other. If the parser `unescapes`
+    /// it as storage does, storage can give the label of a value with escapes.
+    pub(super) fn use_path(
+        &self,
+        value: &PathValue<'_>,
+        name: &str,
+        taken: &[String],
+        unescapes: bool,
+        hides_pair: bool,
+    ) -> PathUse {
+        let mut slots = ShapeUse::default();
+        if value.is_slot {
+            self.use_slot(0, name, taken, &mut slots);
+            slots.keyed.iter_mut().for_each(|keyed| keyed.unescapes = unescapes);
+        } else if value.slots > 0 && self.label_tests.iter().any(|test| test.label == name && test.required != 0) {
+            // A search of the shapes rules out most rows, where grouping by the parts of a string would not.
+            return PathUse::Doubtful;
+        } else {
+            slots.compared.extend(0..value.slots);
+        }
+        PathUse::Read { slots, hides_pair }
     }
 
     /// Adds a slot that is the whole value of the label `name`, its only source, and part of no other label.

@@ -1,4 +1,4 @@
-//! The slots of a shape that `json` and `logfmt` turn into used labels.
+//! The paths, and the slots of a shape, that `json` and `logfmt` turn into used labels.
 //!
 //! The real parsers run on a line with a mark in each slot, so nested keys, duplicate keys and name sanitizing need no
 //! second implementation. For the shape `{"http":{"status":_},"path":"_"}`, that line is
@@ -16,8 +16,8 @@ use skald_logql::{
     syntax::ast::{LogExpr, Stage},
 };
 use skald_model::{
-    Excerpt, HashedString, Labels, LineCondition, LineKind, Members, RowsBuilder, ShapeUse, Timestamp,
-    json::resembles_json,
+    Excerpt, HashedString, Labels, LineCondition, LineKind, Members, PathUse, PathValue, RowsBuilder, ShapeUse,
+    Timestamp, json::resembles_json,
 };
 
 use super::{
@@ -28,7 +28,7 @@ use super::{
     parser::{Input, Parser},
     plan::{FieldPlan, Role},
     slot_bytes::SlotBytes,
-    within_values::{logfmt_keys, may_look_into, may_use_pairs, members_read, stray_pairs},
+    within_values::{hides_pair, logfmt_keys, may_look_into, may_use_pairs, members_read, stray_pairs},
 };
 
 /// Size limit of the cache of shapes.
@@ -65,7 +65,7 @@ enum Pairs {
 }
 
 /// A used label of a marked line.
-#[derive(PartialEq)]
+#[derive(Debug, PartialEq)]
 struct UsedLabel {
     /// The position of its parser.
     parser: usize,
@@ -86,6 +86,10 @@ struct Parsed {
 }
 
 impl Parsed {
+    fn keep_used(&mut self, plan: &FieldPlan, taken: &[String]) {
+        self.labels.retain(|label| !label_names::is_reserved(&label.name) && plan.role(&label.name, taken).is_some());
+    }
+
     /// Returns the slots in the labels, ascending and as often as they occur.
     fn slots(&self, shape: &Outline) -> Vec<usize> {
         let slots = self.labels.iter().flat_map(|label| slots_in(&label.value));
@@ -136,6 +140,8 @@ pub(super) struct Probe {
     /// The lines that may have such pairs, if the query looks for any.
     pub(super) stray_pairs: Option<LineCondition>,
     uses: HashMap<Box<[u8]>, CachedShape>,
+    /// The used labels of the line of each [`PathValue`].
+    paths: HashMap<Box<[u8]>, Vec<UsedLabel>>,
     cached_bytes: usize,
 }
 
@@ -148,13 +154,41 @@ impl Probe {
             logfmt_keys: logfmt_keys(plan),
             stray_pairs: stray_pairs(plan),
             uses: HashMap::new(),
+            paths: HashMap::new(),
             cached_bytes: 0,
         })
     }
 
     pub(super) fn clear_cache(&mut self) {
         self.uses.clear();
+        self.paths.clear();
         self.cached_bytes = 0;
+    }
+
+    /// Returns the use of a scalar at one path. The parsers run once for each path of a query, not for each page.
+    pub(super) fn path_use(&mut self, plan: &FieldPlan, taken: &[String], value: &PathValue<'_>) -> PathUse {
+        let kind = if value.is_pair { LineKind::Logfmt } else { LineKind::Json };
+        if !self.paths.contains_key(value.line) {
+            if self.cached_bytes > CACHE_BYTES_MAX {
+                self.clear_cache();
+            }
+            let mut parsed = Parsed::default();
+            self.parsers.iter_mut().for_each(|(&position, parser)| parser.run(position, kind, value.line, &mut parsed));
+            parsed.keep_used(plan, taken);
+            self.cached_bytes += value.line.len() + SLOT_BYTES * (1 + parsed.labels.len());
+            self.paths.insert(value.line.into(), parsed.labels);
+        }
+        let labels = &self.paths[value.line];
+        let is_source =
+            |label: &&UsedLabel| label.value == PathValue::STAND_IN && self.parsers[&label.parser].syntax == kind;
+        let Some(label) = labels.iter().find(is_source) else { return PathUse::Ignored };
+        // A slot need not be compared if it is the only source of one label, and gives no other.
+        let is_alone = labels.iter().filter(|other| is_source(other) || other.name == label.name).count() == 1;
+        if !is_alone {
+            return PathUse::compared(value);
+        }
+        let unescapes = value.is_quoted && plan.parsers[&label.parser].unescapes_values();
+        plan.use_path(value, &label.name, taken, unescapes, hides_pair(plan, &label.name, label.parser))
     }
 
     /// Returns the slots that the parsers read, or `None` if any part of a line may matter.
@@ -236,7 +270,8 @@ impl Probe {
         let is_partial = parsed.is_partial || !objects.is_empty();
         // The mark of an object is in a label if a path selects all of it.
         let entered = objects.iter().filter(|(slot, _)| occurrences.binary_search(slot).is_err());
-        let members = entered.filter_map(|(slot, path)| Some(Members { slot: *slot, keys: members_read(plan, path)? }));
+        let members =
+            entered.filter_map(|(slot, path)| Some(Members { slot: *slot, keys: members_read(plan, path)?.into() }));
         let mut used = ShapeUse { members: members.collect(), ..ShapeUse::default() };
         let mut read: Vec<usize> = objects.iter().map(|(slot, _)| *slot).collect();
         read.extend(&occurrences);
@@ -332,7 +367,7 @@ impl Probe {
                 }
             }
         }
-        parsed.labels.retain(|label| !label_names::is_reserved(&label.name) && plan.role(&label.name, taken).is_some());
+        parsed.keep_used(plan, taken);
         parsed
     }
 }

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use skald_logql::stage::search::{Buffers, Term, Terms};
 use skald_model::{
-    FieldLocations, Findings, LineShape, SearchProfile, Searcher, ShapeUse, Shown, TermProfile, escapes,
+    FieldLocations, Findings, LineShape, PathUse, PathValue, SearchProfile, Searcher, ShapeUse, Shown, TermProfile,
+    escapes,
 };
 
 use super::{
-    locate::{FieldLocator, Located, LocatedField, excerpt_of, members_of, slots_of},
+    locate::{FieldLocator, Located, LocatedField, PathField, excerpt_of, members_of, slots_of},
     slot_bytes::SlotBytes,
     wanted,
 };
@@ -46,6 +47,17 @@ impl Searcher for ColumnSearch {
 
     fn in_pair(&mut self, term: usize, name: &str, value: &[u8]) -> Findings {
         self.terms.list[term].in_pair(name, value, &mut self.buffers)
+    }
+
+    fn path_use(&mut self, term: usize, value: &PathValue<'_>) -> PathUse {
+        if !value.is_scalar {
+            return PathUse::Doubtful;
+        }
+        match self.locators[term].1.locate_path(value) {
+            PathField::Unwanted => PathUse::Ignored,
+            PathField::Named(_, true) if value.is_slot => PathUse::compared(value),
+            PathField::Named(..) | PathField::Wrapper => PathUse::Doubtful,
+        }
     }
 
     fn locations(&mut self, term: usize, shape: Option<&dyn LineShape>) -> FieldLocations {

@@ -22,7 +22,9 @@ impl FieldPlan {
 
 /// Returns the paths that the parsers of `plan` read, or `None` if that is any, or the text between them.
 pub(super) fn of_parsers(plan: &FieldPlan) -> Option<WantedPaths> {
-    if !plan.parses_lines() || plan.parses_text() || plan.decolorizes || plan.unpacks {
+    // Only a shape shows the parts of a line within a line.
+    let has_inner_line = plan.parsers.values().any(|parser| matches!(parser.input, Input::Label(_)));
+    if !plan.parses_lines() || plan.parses_text() || plan.decolorizes || plan.unpacks || has_inner_line {
         return None;
     }
     if plan.reads_any_format() {

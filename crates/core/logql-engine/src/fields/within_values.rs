@@ -9,7 +9,7 @@ use skald_model::LineCondition;
 
 use super::{
     parser::Input,
-    plan::{FieldPlan, Sample},
+    plan::{FieldPlan, LabelUse, Sample},
 };
 
 /// The first bytes of the non-ASCII spaces, which are trimmed from keys.
@@ -120,17 +120,33 @@ pub(super) fn stray_pairs(plan: &FieldPlan) -> Option<LineCondition> {
 
 /// Returns whether such a pair can become a used label. `sets` tells whether the parser at a position sets a label.
 pub(super) fn may_use_pairs(plan: &FieldPlan, sets: impl Fn(usize, &str) -> bool) -> bool {
-    let Some(labels) = plan.used_labels() else { return true };
-    for (name, label) in labels {
-        let mut is_set = false;
-        for position in &label.sources {
-            let parser = plan.parsers.get(position);
-            // A parser of all keys leaves a parsed label as it is. Any source that is no parser may remove it.
-            if parser.is_some_and(|parser| parser.is_stored_logfmt() && !(is_set && parser.takes_all_keys())) {
-                return true;
-            }
-            is_set = parser.is_some() && (is_set || sets(*position, name) && !label_names::may_be_generated(name));
+    plan.used_labels().is_none_or(|mut labels| labels.any(|(name, label)| may_be_pair(plan, name, label, &sets)))
+}
+
+/// Returns the number of used labels that such a pair can become, or `usize::MAX` if that is any.
+pub(super) fn pair_labels(plan: &FieldPlan) -> usize {
+    let Some(labels) = plan.used_labels() else { return usize::MAX };
+    labels.filter(|(name, label)| may_be_pair(plan, name, label, |_, _| false)).count()
+}
+
+/// Returns whether `name` is one of those labels, and no pair can become it once the parser at position `parser` has set it.
+pub(super) fn hides_pair(plan: &FieldPlan, name: &str, parser: usize) -> bool {
+    let label = plan.used_labels().and_then(|mut labels| labels.find(|(other, _)| *other == name));
+    label.is_some_and(|(_, label)| {
+        may_be_pair(plan, name, label, |_, _| false)
+            && !may_be_pair(plan, name, label, |position, _| position == parser)
+    })
+}
+
+fn may_be_pair(plan: &FieldPlan, name: &str, label: &LabelUse, sets: impl Fn(usize, &str) -> bool) -> bool {
+    let mut is_set = false;
+    for position in &label.sources {
+        let parser = plan.parsers.get(position);
+        // A parser of all keys leaves a parsed label as it is. Any source that is no parser may remove it.
+        if parser.is_some_and(|parser| parser.is_stored_logfmt() && !(is_set && parser.takes_all_keys())) {
+            return true;
         }
+        is_set = parser.is_some() && (is_set || sets(*position, name) && !label_names::may_be_generated(name));
     }
     false
 }

@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use super::{LineShape, ShapeUse, WantedPaths};
+use super::{LineShape, PathUse, PathValue, ShapeUse, WantedPaths};
 use crate::LineCondition;
 
 /// The way in which the terms of a search combine.
@@ -181,10 +181,13 @@ pub trait Searcher {
     /// Looks at a label or a value of metadata.
     fn in_pair(&mut self, term: usize, name: &str, value: &[u8]) -> Findings;
 
+    /// Returns the use of a value at one of a term's [wanted](TermProfile::wanted) paths. A value that is read is one slot.
+    fn path_use(&mut self, term: usize, value: &PathValue<'_>) -> PathUse;
+
     /// Returns the locations of a term's field. `None` stands for the lines that have no shape.
     fn locations(&mut self, term: usize, shape: Option<&dyn LineShape>) -> FieldLocations;
 
-    /// Looks at the stored value of a [`Shown::Slot`].
+    /// Looks at the stored value of a [`Shown::Slot`], or of a path.
     fn in_value(&mut self, term: usize, value: &[u8]) -> Findings;
 
     /// Like [`Searcher::in_value`], for plain decimal numbers; `None`: the term needs their text.

@@ -1,5 +1,58 @@
 //! The paths of stored lines that a query reads. Storage hides all others from its parsers.
 
+use super::ShapeUse;
+use crate::ByteSet;
+
+/// The values that some rows of a page have at one path, as storage shows them to a query.
+#[derive(Clone, Copy, Debug)]
+pub struct PathValue<'a> {
+    /// A line with only this path and the value 1, such as `{"a":{"ns":"1"}}` or `_ took=1`. A parser tells its label.
+    pub line: &'a [u8],
+    /// True for a pair of `logfmt`.
+    pub is_pair: bool,
+    /// False for `null` and for an array.
+    pub is_scalar: bool,
+    /// True if one slot has the whole scalar. Otherwise the value is fixed text with any number of `slots`.
+    pub is_slot: bool,
+    /// True if the value is in quotes, and so may contain escapes.
+    pub is_quoted: bool,
+    /// The number of its slots.
+    pub slots: usize,
+    /// The bytes that the value of a pair may have.
+    pub bytes: ByteSet,
+}
+
+impl PathValue<'_> {
+    /// The value in [`PathValue::line`].
+    pub const STAND_IN: &'static str = "1";
+}
+
+/// The use that a query makes of a [`PathValue`].
+#[derive(Clone, Debug)]
+pub enum PathUse {
+    /// It gives no label that the query reads.
+    Ignored,
+    /// The query must analyse the shapes of its rows.
+    Doubtful,
+    /// The examples of its rows must have it.
+    Read {
+        /// The use of its slots.
+        slots: ShapeUse,
+        /// True if it gives a label that a later `logfmt` then leaves as it is.
+        hides_pair: bool,
+    },
+}
+
+impl PathUse {
+    /// Returns the use that suits every `value`: the rows of a group agree in all its slots.
+    pub fn compared(value: &PathValue<'_>) -> Self {
+        Self::Read {
+            slots: ShapeUse { compared: (0..value.slots).collect(), ..ShapeUse::default() },
+            hides_pair: false,
+        }
+    }
+}
+
 /// The way in which a parser or a search names a value.
 ///
 /// Parsers replace punctuation and join keys, each by rules of its own. So a name is compared with the keys of a path only by

@@ -10,8 +10,11 @@ use std::{
 use bytes::Bytes;
 use skald_model::{SegmentFormat, varint::Reader};
 
-use super::{directory::PageFields, offsets::SharedOffsets, path_tree::DerivedDirectory, shapes::SectionShapes};
-use crate::{codec, error::Fault, format::EXPANDED_BYTES_MAX};
+use super::{fields_block::PageFields, offsets::SharedOffsets, path_tree::DerivedDirectory, shapes::SectionShapes};
+use crate::{
+    encoding::{codec, format::EXPANDED_BYTES_MAX},
+    error::Fault,
+};
 
 const MALFORMED: Fault = Fault::Malformed("description of a page");
 

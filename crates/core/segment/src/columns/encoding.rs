@@ -25,7 +25,9 @@ pub(crate) use column::LoadedColumn;
 pub(crate) use column_head::ColumnHead;
 pub(crate) use instant::TimeFormat;
 pub(crate) use objects::{KeyTable, OBJECT_END, Objects};
-pub(crate) use payload::{HeadPosition, HeadReader, HeadText, INLINE, INLINE_MAX, Payload, Payloads, STORED};
+pub(crate) use payload::{
+    EXTRACTED, HeadPosition, HeadReader, HeadText, INLINE, INLINE_MAX, Payload, Payloads, STORED,
+};
 
 /// Maximum values of a dictionary in a head.
 pub(crate) const DICTIONARY_VALUES_MAX: usize = 256;

@@ -13,19 +13,19 @@ pub(crate) type SharedOffsets = Arc<OnceLock<HeadOffsets>>;
 /// The findings of one pass over a head.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HeadOffsets {
-    pub(super) columns: Box<[HeadPosition]>,
-    pub(super) pool: Option<HeadPosition>,
+    pub(crate) columns: Box<[HeadPosition]>,
+    pub(crate) pool: Option<HeadPosition>,
     /// In format 2, the key of each column's sketch, if the page has sketches.
-    pub(super) sketch_keys: Box<[u32]>,
+    pub(crate) sketch_keys: Box<[u32]>,
     /// True if a column is stored relative to the timestamps of its rows.
-    pub(super) reads_timestamps: bool,
+    pub(crate) reads_timestamps: bool,
     /// In format 1, the size of all payloads.
-    pub(super) data_len: usize,
+    pub(crate) data_len: usize,
 }
 
 impl HeadOffsets {
     /// The index keeps no offsets of more columns. In format 2, it need not have the head itself.
-    pub(super) const COLUMNS_MAX: usize = 1024;
+    pub(crate) const COLUMNS_MAX: usize = 1024;
 
     /// Returns the memory of a [`SharedOffsets`] with this many columns.
     pub(crate) const fn heap_bytes(columns: usize) -> usize {

@@ -1,43 +1,43 @@
-//! The paths of a page as its shapes give them. A cached description keeps them, once `read::paths` has derived them.
+//! The paths of a page as its shapes give them. A cached description keeps them, once `paths` has derived them.
 
 use std::ops::Range;
 
 /// The paths of a page, and their values in its shapes.
 #[derive(Debug, Default)]
-pub(super) struct DerivedDirectory {
+pub(crate) struct DerivedDirectory {
     /// By code.
-    pub(super) syntaxes: Vec<Syntax>,
+    pub(crate) syntaxes: Vec<Syntax>,
     /// Each comes after its parent.
-    pub(super) paths: Vec<Path>,
-    pub(super) values: Vec<Value>,
+    pub(crate) paths: Vec<Path>,
+    pub(crate) values: Vec<Value>,
 }
 
 #[derive(Debug)]
-pub(super) struct Path {
-    pub(super) parent: u32,
-    pub(super) key: Box<[u8]>,
-    pub(super) last_value: u32,
+pub(crate) struct Path {
+    pub(crate) parent: u32,
+    pub(crate) key: Box<[u8]>,
+    pub(crate) last_value: u32,
 }
 
 /// The value of one path in one shape.
 #[derive(Debug)]
-pub(super) struct Value {
+pub(crate) struct Value {
     /// The previous value of its path.
-    pub(super) previous: u32,
+    pub(crate) previous: u32,
     /// Its place in the text of all shapes.
-    pub(super) text: Range<u32>,
-    pub(super) code: u16,
-    pub(super) value_type: ValueType,
+    pub(crate) text: Range<u32>,
+    pub(crate) code: u16,
+    pub(crate) value_type: ValueType,
 }
 
 impl DerivedDirectory {
     /// Memory for each slot, if each is the value of one path.
-    pub(super) const SLOT_BYTES: usize = size_of::<Value>();
+    pub(crate) const SLOT_BYTES: usize = size_of::<Value>();
 }
 
 /// The syntax of the lines of one code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Syntax {
+pub(crate) enum Syntax {
     /// A valid object, whose members have paths.
     Json = 0,
     /// `logfmt`, whose pairs have paths. Parsers of JSON reject it at the first byte.
@@ -50,7 +50,7 @@ pub(super) enum Syntax {
 
 /// The type of the value of a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum ValueType {
+pub(crate) enum ValueType {
     /// A string, a number, `true` or `false`.
     Scalar = 0,
     Null = 1,

@@ -78,7 +78,7 @@ impl<'a> Shape<'a> {
     }
 
     /// Returns its place in the text of all shapes.
-    pub(super) fn place(&self) -> Range<usize> {
+    pub(crate) fn place(&self) -> Range<usize> {
         self.slots.first().map_or(self.trailer.0, |slot| slot.start) as usize..self.trailer.1 as usize
     }
 
@@ -209,15 +209,8 @@ impl SectionShapes {
         text.len() + size_of_val(&**slots) + size_of_val(&**entries) + size_of_val(&*self.keys) + entries.len() * 8
     }
 
-    /// Appends an encoded shape whose slots have these `keys`.
-    pub(super) fn push(&mut self, kind: LineKind, written: &[u8], keys: &[usize]) -> Option<()> {
-        self.shapes.push(kind, written)?;
-        self.keys.extend(keys.iter().map(|&key| key as u32));
-        (self.keys.len() == self.shapes.slots.len()).then_some(())
-    }
-
     /// Decodes the shapes of one page of format 2. The key of a slot is the number of its column.
-    pub(super) fn decode_page(reader: &mut Reader<'_>, has_whole_lines: bool) -> Option<Self> {
+    pub(crate) fn decode_page(reader: &mut Reader<'_>, has_whole_lines: bool) -> Option<Self> {
         let mut all = Self::default();
         let count = reader.count().filter(|&count| count <= SHAPES_MAX)?;
         let texts = (0..count).map(|_| reader.bytes()).collect::<Option<Vec<_>>>()?;

@@ -5,10 +5,14 @@
 
 use skald_model::LineCondition;
 
-use super::{Matches, PageRead, PageReader, Precision};
-use crate::full_text::{FullTextIndex, WordQuery};
+use super::{operations::Matches, reader::PageReader};
+use crate::{
+    indexes::full_text::{FullTextIndex, WordQuery},
+    plan::Precision,
+    select::PageRead,
+};
 
-/// Maximum number of a section's pages that are sampled with a dry run.
+/// Maximum number of a section's pages whose searches are planned as a sample.
 const SAMPLED_PAGES_MAX: usize = 8;
 
 impl FullTextIndex {

@@ -1,66 +1,35 @@
-//! The operations that a [`PageReader`](super::PageReader) runs.
-//!
-//! Each is one operation, which runs dry to find the bytes that it reads, and then for real. So no other code predicts them.
+//! The operations that a [`PageReader`](super::PageReader) runs. Each makes a plan, which names its bytes, and then executes it.
 
 use std::sync::Arc;
 
-use skald_model::{FieldReader, GroupedRows, LineCondition, QueryProfile};
+use skald_model::{FieldReader, GroupedRows, LineCondition};
 
-use super::{
-    ColumnPage, Fetched, Matching, PageRead, Precision,
-    groups::LabelColumns,
-    views::{LineColumns, QueryAnalysis},
+use super::column_page::ColumnPage;
+use crate::{
+    error::SegmentError,
+    execute::{self, Matching, OpenPage, Selection},
+    plan::{PagePlanner, Precision, QueryPlan, SearchPlan},
+    select::{FetchedPage, PageRead},
 };
-use crate::{columns::Selection, error::SegmentError};
 
-/// An operation on the selected rows of a page.
+/// An operation on the selected rows of a page. Only a [`PageReader`](super::PageReader) can call its methods.
 pub trait PageOperation {
+    /// All that it reads, apart from the bytes.
+    type Plan;
     /// Its answer.
     type Answer;
 
-    /// Runs the operation. Only a reader can call it, and it discards the result of a dry run.
+    /// Makes the plan. The `planner` collects its bytes.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`], also if planning itself lacks bytes.
+    fn plan(&mut self, planner: &mut PagePlanner<'_, '_>) -> Result<Self::Plan, SegmentError>;
+
+    /// Runs the plan.
     ///
     /// # Errors
     /// As [`PageRead::decode`].
-    fn run(&mut self, input: PageInput<'_>) -> Result<Self::Answer, SegmentError>;
-}
-
-/// The analysis of a page for each query that has run dry on it.
-pub(super) type Analyses = Vec<(Arc<QueryProfile>, QueryAnalysis)>;
-
-/// The input of one run of an operation.
-pub struct PageInput<'a> {
-    pub(super) page: &'a PageRead,
-    pub(super) fetched: Fetched<'a>,
-    pub(super) analyses: &'a mut Analyses,
-}
-
-impl PageInput<'_> {
-    /// Returns true if this is a dry run, for an operation that reads all planned chunks.
-    fn notes_all(&self) -> bool {
-        match self.fetched.ranges {
-            [] => self.fetched.note(self.page.ranges.iter().cloned()),
-            _ => self.fetched.note(self.page.chunks.iter().map(|planned| planned.range())),
-        }
-        self.fetched.is_dry_run()
-    }
-
-    /// Groups the selected `rows` of `columns` with the analysis that the page has for `reader`.
-    fn groups(
-        &mut self,
-        columns: &mut LineColumns<'_, '_>,
-        rows: &mut Selection,
-        condition: &LineCondition,
-        reader: &mut dyn FieldReader,
-    ) -> Result<GroupedRows, SegmentError> {
-        let known = self.analyses.iter().position(|(profile, _)| Arc::ptr_eq(profile, reader.profile()));
-        columns.begin_query(known.map(|at| self.analyses.swap_remove(at).1).unwrap_or_default());
-        let groups = columns.groups(rows, condition, reader)?;
-        if self.fetched.is_dry_run() {
-            self.analyses.push((reader.profile().clone(), columns.end_query()));
-        }
-        Ok(groups)
-    }
+    fn execute(&mut self, plan: Self::Plan, page: FetchedPage<'_>) -> Result<Self::Answer, SegmentError>;
 }
 
 /// Asks for the rows that may meet a condition, without their lines. Text is not searched, so all its rows may.
@@ -80,17 +49,26 @@ pub struct Found {
 }
 
 impl PageOperation for Matches<'_> {
+    type Plan = (Precision, Option<SearchPlan>);
     type Answer = Found;
 
-    fn run(&mut self, PageInput { page, fetched, .. }: PageInput<'_>) -> Result<Found, SegmentError> {
-        let selected = page.select(fetched, self.precision)?;
-        let searched = selected.0.len();
-        if *self.condition == LineCondition::Always || !page.has_columns() || page.blank_lines {
-            return Ok(Found { searched, rows: selected.0 });
+    fn plan(&mut self, planner: &mut PagePlanner<'_, '_>) -> Result<Self::Plan, SegmentError> {
+        let (read, precision) = (planner.page.read, planner.times(self.precision)?);
+        if *self.condition == LineCondition::Always || !read.has_columns() || read.blank_lines {
+            return Ok((precision, None));
         }
-        let mut columns = page.open(fetched, selected)?;
-        columns.search(self.condition)?;
-        Ok(Found { searched, rows: columns.finish()? })
+        Ok((precision, Some(planner.search(self.condition)?)))
+    }
+
+    fn execute(&mut self, (precision, search): Self::Plan, page: FetchedPage<'_>) -> Result<Found, SegmentError> {
+        let mut rows = page.read.select(page.fetched, precision)?;
+        let searched = rows.len();
+        if let Some(search) = search {
+            page.open(true, &mut rows, precision)?
+                .search(&search, &mut rows)
+                .map_err(|fault| page.read.fail_lines(fault))?;
+        }
+        Ok(Found { searched, rows })
     }
 }
 
@@ -110,16 +88,19 @@ impl Lines<'static> {
 }
 
 impl PageOperation for Lines<'_> {
+    type Plan = ();
     type Answer = Matching;
 
-    fn run(&mut self, input: PageInput<'_>) -> Result<Matching, SegmentError> {
-        if input.notes_all() {
-            return Ok(Matching::default());
-        }
-        let Some(among) = self.among.filter(|_| input.page.has_columns()) else {
-            return input.page.decode_matching(input.fetched, self.condition);
+    fn plan(&mut self, planner: &mut PagePlanner<'_, '_>) -> Result<(), SegmentError> {
+        planner.whole_page();
+        Ok(())
+    }
+
+    fn execute(&mut self, (): (), page: FetchedPage<'_>) -> Result<Matching, SegmentError> {
+        let Some(mut among) = self.among.filter(|_| page.read.has_columns()).cloned() else {
+            return page.decode(self.condition);
         };
-        let rows = input.page.open(input.fetched, (among.clone(), Precision::Exact))?.rows()?;
+        let rows = page.rows(&mut page.open(true, &mut among, Precision::Exact)?, &among)?;
         Ok(Matching { rows, ..Matching::default() })
     }
 }
@@ -152,44 +133,43 @@ pub struct PageGroups {
     pub groups: Vec<GroupedRows>,
     /// The rows in the groups of the last reader.
     pub rows: Selection,
-    /// True if a reader has found its columns in the page's stored directory of paths.
+    /// True if a reader has found its columns in the page's stored path index.
     pub has_used_directory: bool,
 }
 
 impl<R: FieldReader> PageOperation for Groups<'_, R> {
+    /// `None` if the lines are text.
+    type Plan = Option<(Precision, Vec<Arc<QueryPlan>>)>;
     type Answer = Grouped;
 
-    fn run(&mut self, mut input: PageInput<'_>) -> Result<Grouped, SegmentError> {
-        let PageInput { page, fetched, .. } = input;
-        let has_hits = |reader: &R| page.hits_for(reader.profile()).is_some();
-        let needs_lines = page.reads_lines && !(page.is_decided_by_hits() && self.readers.iter().all(has_hits));
-        if needs_lines && !page.has_columns() {
-            return Lines { condition: self.condition, among: None }.run(input).map(Grouped::Rows);
+    fn plan(&mut self, planner: &mut PagePlanner<'_, '_>) -> Result<Self::Plan, SegmentError> {
+        let read = planner.page.read;
+        if !read.has_columns() && self.readers.iter().any(|reader| read.needs_lines(reader.profile())) {
+            planner.whole_page();
+            return Ok(None);
         }
-        let (mut rows, precision) = page.select(fetched, self.precision)?;
+        let precision = planner.times(self.precision)?;
+        let plans = self.readers.iter_mut().map(|reader| planner.query(reader, self.condition));
+        Ok(Some((precision, plans.collect::<Result<_, _>>()?)))
+    }
+
+    fn execute(&mut self, plan: Self::Plan, page: FetchedPage<'_>) -> Result<Grouped, SegmentError> {
+        let Some((precision, plans)) = plan else { return page.decode(self.condition).map(Grouped::Rows) };
+        let mut rows = page.read.select(page.fetched, precision)?;
         let searched = rows.len();
-        let mut columns = needs_lines.then(|| LineColumns::new(page, fetched, &mut rows, precision)).transpose()?;
-        // Each reader deselects the rows that its own filters drop. They share the columns that line filters load.
-        let selected = (self.readers.len() > 1).then(|| rows.clone());
-        let mut groups = Vec::with_capacity(self.readers.len());
-        for reader in &mut *self.readers {
-            selected.iter().for_each(|selected| rows.clone_from(selected));
-            if let Some(columns) = &mut columns {
-                groups.push(input.groups(columns, &mut rows, self.condition, reader)?);
-            } else {
-                let mut labels = LabelColumns::begin(page, fetched, reader);
-                let hits = page.hits_for(reader.profile());
-                hits.into_iter().for_each(|hits| hits.narrow(&mut rows));
-                labels.test(&mut rows, reader)?;
-                if hits.is_some() {
-                    page.search_rows(fetched, None, &mut rows, reader)?;
-                }
-                groups.push(labels.groups(&rows, reader)?);
-            }
+        let mut open = OpenPage::default();
+        if plans.iter().any(|plan| plan.needs.all_codes.is_some()) {
+            open = page.open(plans.iter().any(|plan| plan.needs.reads_description), &mut rows, precision)?;
         }
-        let has_used_directory = columns.as_ref().is_some_and(|columns| columns.has_used_directory);
-        columns.map(LineColumns::finish).transpose()?;
-        let metadata_bytes = (!page.reads_lines).then(|| metadata_share(page, searched));
+        // Each reader deselects the rows that its own filters drop. They share the columns that they load.
+        let selected = (plans.len() > 1).then(|| rows.clone());
+        let mut groups = Vec::with_capacity(plans.len());
+        for (plan, reader) in plans.iter().zip(&mut *self.readers) {
+            selected.iter().for_each(|selected| rows.clone_from(selected));
+            groups.push(execute::groups(plan, &page, &mut open, &mut rows, reader)?);
+        }
+        let has_used_directory = plans.iter().any(|plan| plan.needs.common.is_some());
+        let metadata_bytes = (!page.read.reads_lines).then(|| metadata_share(page.read, searched));
         Ok(Grouped::Groups(PageGroups { searched, metadata_bytes, groups, rows, has_used_directory }))
     }
 }
@@ -209,16 +189,23 @@ pub struct Inspect<F> {
 }
 
 impl<T, F: FnMut(&mut ColumnPage<'_>) -> T> PageOperation for Inspect<F> {
+    type Plan = Precision;
     type Answer = Option<T>;
 
-    fn run(&mut self, input: PageInput<'_>) -> Result<Option<T>, SegmentError> {
-        let PageInput { page, fetched, .. } = input;
-        if input.notes_all() || !page.has_columns() {
+    fn plan(&mut self, planner: &mut PagePlanner<'_, '_>) -> Result<Precision, SegmentError> {
+        planner.whole_page();
+        let needs_times = self.needs_times || !planner.page.read.selects_all_times();
+        planner.times(if needs_times { Precision::Exact } else { Precision::Ignored })
+    }
+
+    fn execute(&mut self, precision: Precision, source: FetchedPage<'_>) -> Result<Option<T>, SegmentError> {
+        let read = source.read;
+        if !read.has_columns() {
             return Ok(None);
         }
-        let precision =
-            if self.needs_times || !page.selects_all_times() { Precision::Exact } else { Precision::Ignored };
-        let mut columns = page.open(fetched, page.select(fetched, precision)?)?;
-        Ok(Some((self.inspect)(&mut columns)))
+        let mut selection = read.select(source.fetched, precision)?;
+        let reads_timestamps = source.head()?.columns.offsets.reads_timestamps;
+        let fields = source.open(true, &mut selection, if reads_timestamps { precision } else { Precision::Exact })?;
+        Ok(Some((self.inspect)(&mut ColumnPage { read, source, fields, selection })))
     }
 }

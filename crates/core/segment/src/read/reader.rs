@@ -1,23 +1,25 @@
 //! The state machine that reads a page from as few of its bytes as an operation needs.
 
-use std::{cell::RefCell, cmp::Reverse, ops::Range};
+use std::{cmp::Reverse, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use skald_model::TimeSet;
 
-use super::{
-    Fetched, PageOperation, PageRead, joined,
-    operations::{Analyses, PageInput},
+use super::operations::PageOperation;
+use crate::{
+    error::{Fault, SegmentError},
+    object::page::joined,
+    plan::{PagePlanner, QueryPlan},
+    select::{Fetched, FetchedPage, PageRead},
 };
-use crate::error::{Fault, SegmentError};
 
-/// Larger shapes and analyses are made again after a fetch, unless a cache has them. Kept, they would take more memory than the columns.
+/// Larger descriptions and plans are made again after a fetch. Kept, they would take more memory than the columns.
 const KEPT_BYTES_MAX: usize = 64 << 10;
 
 /// A page with the bytes that it has been given so far. It does no I/O.
 ///
 /// The caller [asks](PageReader::ask) for an operation's answer, [supplies](PageReader::supply) the ranges that the reply lacks, and asks
-/// again. A page names all ranges that it knows of at once, so only its directory of paths, its description and its copies
+/// again. A page names all ranges that it knows of at once, so only its path index, its description and its extracted columns
 /// can each add a round.
 #[derive(Debug)]
 pub struct PageReader {
@@ -26,7 +28,8 @@ pub struct PageReader {
     bytes: Vec<Bytes>,
     /// True if it was given all that its last operation lacked.
     may_answer: bool,
-    analyses: Analyses,
+    /// The plans of queries whose bytes it waits for.
+    plans: Vec<Arc<QueryPlan>>,
 }
 
 /// A page's reply to an operation.
@@ -59,10 +62,10 @@ pub struct MissingRanges {
 impl PageReader {
     /// Begins to read `page`, without any bytes.
     pub fn new(page: PageRead) -> Self {
-        Self { page, ranges: Vec::new(), bytes: Vec::new(), may_answer: false, analyses: Vec::new() }
+        Self { page, ranges: Vec::new(), bytes: Vec::new(), may_answer: false, plans: Vec::new() }
     }
 
-    /// Returns the plan of the page.
+    /// Returns the selected page.
     pub fn page(&self) -> &PageRead {
         &self.page
     }
@@ -112,20 +115,22 @@ impl PageReader {
         &mut self,
         operation: &mut Q,
     ) -> Result<Option<MissingRanges>, SegmentError> {
-        let noted = RefCell::default();
-        let fetched = Fetched { ranges: &self.ranges, bytes: &self.bytes, noted: Some(&noted) };
-        let result = operation.run(PageInput { page: &self.page, fetched, analyses: &mut self.analyses });
-        let mut ranges = noted.take();
+        let fetched = Fetched::new(&self.ranges, &self.bytes);
+        let page = FetchedPage::new(&self.page, fetched);
+        let mut planner = PagePlanner::new(&page, true, &mut self.plans);
+        let planned = operation.plan(&mut planner);
+        let PagePlanner { mut ranges, is_provisional, .. } = planner;
         ranges.retain(|range| !fetched.has(range));
-        let is_all = match result {
-            Ok(_) => true,
+        let is_all = match planned {
+            Ok(_) => !is_provisional,
             Err(error) if error.fault == Fault::NotFetched && !ranges.is_empty() => false,
             Err(error) => return Err(error),
         };
+        drop(page);
         if !ranges.is_empty() && self.kept_bytes() > KEPT_BYTES_MAX {
             self.page.shapes.iter_mut().for_each(|shapes| shapes.forget());
             if self.kept_bytes() > KEPT_BYTES_MAX {
-                self.analyses.clear();
+                self.plans.clear();
             }
         }
         Ok((!ranges.is_empty()).then(|| MissingRanges { ranges: joined(ranges), is_all }))
@@ -136,8 +141,9 @@ impl PageReader {
     /// # Errors
     /// As [`PageRead::decode`], also if it does lack bytes.
     pub fn answer<Q: PageOperation>(&mut self, operation: &mut Q) -> Result<Q::Answer, SegmentError> {
-        let fetched = Fetched::new(&self.ranges, &self.bytes);
-        operation.run(PageInput { page: &self.page, fetched, analyses: &mut self.analyses })
+        let page = FetchedPage::new(&self.page, Fetched::new(&self.ranges, &self.bytes));
+        let plan = operation.plan(&mut PagePlanner::new(&page, false, &mut self.plans))?;
+        operation.execute(plan, page)
     }
 
     /// Takes the bytes of the `missing` ranges, which are the next items of `fetched`.
@@ -157,14 +163,14 @@ impl PageReader {
 
     /// Returns the memory that it holds besides the supplied bytes.
     pub fn kept_bytes(&self) -> usize {
-        let analyses: usize = self.analyses.iter().map(|(_, analysis)| analysis.heap_bytes()).sum();
-        analyses + self.page.shapes.as_ref().map_or(0, |shapes| shapes.heap_bytes())
+        let plans: usize = self.plans.iter().map(|plan| size_of::<QueryPlan>() + plan.needs.heap_bytes).sum();
+        plans + self.page.shapes.as_ref().map_or(0, |shapes| shapes.heap_bytes())
     }
 
     /// Frees all that it has been given or has found out.
     pub fn clear(&mut self) {
         (self.ranges, self.bytes, self.may_answer) = Default::default();
-        self.analyses.clear();
+        self.plans.clear();
         self.page.shapes.iter_mut().for_each(|shapes| shapes.forget());
     }
 }

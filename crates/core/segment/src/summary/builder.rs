@@ -12,12 +12,16 @@ use super::{
     header::{Header, SectionSpan},
 };
 use crate::{
-    blocks,
-    codec::{Codec, Compressor},
+    encoding::{
+        blocks,
+        codec::{Codec, Compressor},
+    },
     error::{SegmentError, WriteError},
-    histogram::{Histogram, HistogramCell, encode_groups},
-    index::{SectionIndex, format1_streams::encode_streams, streams as stream_index},
-    streams::{StreamMeta, Streams},
+    indexes::{
+        histogram::{Histogram, HistogramCell, encode_groups},
+        streams::{StreamMeta, Streams},
+    },
+    section::{SectionIndex, format1_streams::encode_streams, streams as stream_index},
 };
 
 /// With more cells by service and minute, that histogram is left out. They take about 2 MB in the object.

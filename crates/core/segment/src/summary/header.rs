@@ -8,7 +8,7 @@ use skald_model::{
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::entry::SectionEntry;
+use crate::object::entry::SectionEntry;
 
 /// The identity and the times of a folded section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use skald_model::{FieldReader, LineShape, MetadataUse, QueryProfile, ShapeUse, Timestamp, Wanted, WantedPaths};
+use skald_model::{
+    FieldReader, LineShape, MetadataUse, PathUse, PathValue, QueryProfile, ShapeUse, Timestamp, Wanted, WantedPaths,
+};
 use skald_segment::*;
 
 use crate::support::*;
@@ -61,7 +63,7 @@ fn folded(count: u64, line: impl Fn(u64) -> String, fields: bool) -> Bytes {
     write(&[to_rows(&rows)], WriterOptions { fields, ..WriterOptions::default() })
 }
 
-/// A query that compares all that its view shows.
+/// A query that compares all values of its paths.
 struct Shown(Arc<QueryProfile>);
 
 impl FieldReader for Shown {
@@ -75,13 +77,17 @@ impl FieldReader for Shown {
         None
     }
 
+    fn path_use(&mut self, value: &PathValue<'_>) -> PathUse {
+        PathUse::compared(value)
+    }
+
     fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
         Some(Arc::new(ShapeUse { compared: (0..shape.slots()).collect(), ..ShapeUse::default() }))
     }
 }
 
-/// Returns the line of each row in the view of one path, and the bytes that this takes.
-fn view(object: &Bytes, one: Wanted) -> (Vec<String>, u64) {
+/// Returns the example of each row for one path, and the bytes that this takes.
+fn examples(object: &Bytes, one: Wanted) -> (Vec<String>, u64) {
     let mut wanted = WantedPaths::default();
     wanted.add("label", one);
     let profile = QueryProfile { parses_lines: true, wanted: Some(wanted), ..QueryProfile::default() };
@@ -101,7 +107,7 @@ fn the_stored_sample_is_read_by_its_paths() {
     );
     let path = |keys: &[&str]| Wanted::Path(keys.iter().map(|&key| key.to_owned()).collect());
     let check = |wanted: Wanted, of_json: &dyn Fn(u64) -> Option<String>| {
-        let (lines, bytes) = view(&object, wanted.clone());
+        let (lines, bytes) = examples(&object, wanted.clone());
         let line = |number: u64| match number % 100 {
             97 => String::new(),
             98 | 99 => "_".to_owned(),
@@ -118,7 +124,7 @@ fn the_stored_sample_is_read_by_its_paths() {
             Some(format!(r#""o":{{"doc":{{"{key}":{}}}}}"#, leaves(it)[at].1.as_ref()?))
         });
     }
-    let (pairs, _) = view(&object, Wanted::Pair("state".to_owned()));
+    let (pairs, _) = examples(&object, Wanted::Pair("state".to_owned()));
     assert!(pairs.iter().any(|line| line == "_ state=s2"), "{pairs:?}");
 }
 

@@ -149,7 +149,7 @@ struct Above(f64, Arc<QueryProfile>);
 
 impl Above {
     fn new(bound: f64) -> Self {
-        Self(bound, Arc::new(QueryProfile { parses_lines: true, drops_by_value: true, ..QueryProfile::default() }))
+        Self(bound, Arc::new(QueryProfile { parses_lines: true, ..QueryProfile::default() }))
     }
 }
 

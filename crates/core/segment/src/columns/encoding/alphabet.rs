@@ -2,7 +2,7 @@
 
 use skald_model::{ByteSet, varint::Reader};
 
-use crate::extract::has_odd_cases;
+use crate::encoding::extract::has_odd_cases;
 
 const BEYOND_ASCII: u8 = 1;
 const HAS_EMPTY: u8 = 2;

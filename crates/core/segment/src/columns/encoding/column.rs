@@ -7,7 +7,7 @@ use super::{
     instant::TimeFormat,
     payload::HeadText,
 };
-use crate::{buffer::OutputBuffer, extract::ids};
+use crate::encoding::{buffer::OutputBuffer, extract::ids};
 
 const ADDRESS_BYTES_MAX: usize = "255.255.255.255".len();
 

@@ -15,9 +15,11 @@ use super::{
     payload::{HeadReader, HeadText, Payload, Payloads},
 };
 use crate::{
-    chunk_encoding::{IDS_EXTRACTED, NUMBERS_EXTRACTED, RAW},
+    encoding::{
+        chunk_encoding::{IDS_EXTRACTED, NUMBERS_EXTRACTED, RAW},
+        extract::{self, ids},
+    },
     error::Fault,
-    extract::{self, ids},
 };
 
 const MALFORMED: Fault = Fault::Malformed("a column of fields");
@@ -179,6 +181,23 @@ impl<'a> ColumnHead<'a> {
         self.alphabet().is_some_and(Alphabet::has_empty)
     }
 
+    /// Returns the values of a constant or of a dictionary, which lie in the page's `head`.
+    pub(crate) fn listed<'h>(&self, head: &'h [u8]) -> Option<impl Iterator<Item = &'h [u8]>> {
+        let texts = match self {
+            Self::Constant(text) => std::slice::from_ref(text),
+            Self::Dictionary { texts, .. } => texts,
+            _ => return None,
+        };
+        Some(texts.iter().map(|text| text.of(head)))
+    }
+
+    /// Returns the bytes that a whole value may have.
+    pub(crate) fn whole_bytes(&self, head: &[u8]) -> ByteSet {
+        let (prefix, suffix) = self.affixes();
+        let listed = self.listed(head).and_then(|values| values.map(ByteSet::of).reduce(ByteSet::or));
+        listed.unwrap_or_else(|| self.bytes().or(ByteSet::of(prefix.of(head))).or(ByteSet::of(suffix.of(head))))
+    }
+
     /// Returns the prefix and suffix that all values share.
     pub(crate) fn affixes(&self) -> (HeadText, HeadText) {
         match self.values() {
@@ -228,7 +247,7 @@ impl<'a> ColumnHead<'a> {
 
     /// Returns the bytes that the column's type allows between prefix and suffix, or all if a value may be empty.
     #[inline]
-    pub(in crate::columns) fn bytes(&self) -> ByteSet {
+    pub(crate) fn bytes(&self) -> ByteSet {
         if self.may_have_empty_texts() { ByteSet::ALL } else { self.printed_bytes() }
     }
 

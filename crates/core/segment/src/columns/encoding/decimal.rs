@@ -1,6 +1,6 @@
 //! Prints numbers as decimals.
 
-use crate::buffer::OutputBuffer;
+use crate::encoding::buffer::OutputBuffer;
 
 /// The first number with more than eight digits.
 const EIGHT_DIGITS: u64 = 100_000_000;

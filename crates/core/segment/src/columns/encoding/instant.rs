@@ -7,7 +7,7 @@ use skald_model::{
 };
 
 use super::decimal::{decimal, last_digits, parse_digits};
-use crate::buffer::OutputBuffer;
+use crate::encoding::buffer::OutputBuffer;
 
 const DAY: i64 = 86_400;
 const NANOS: i64 = 1_000_000_000;

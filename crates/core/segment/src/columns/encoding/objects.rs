@@ -12,8 +12,8 @@ use super::{
     payload::{HeadReader, HeadText, Payload, Payloads},
 };
 use crate::{
-    buffer::{OutputBuffer, SHORT},
     columns::CELLS_MAX,
+    encoding::buffer::{OutputBuffer, SHORT},
     error::Fault,
 };
 

@@ -4,7 +4,7 @@
 
 use skald_model::varint::{self, Reader};
 
-use crate::bits::{self, BLOCK, Unpacker};
+use crate::encoding::bits::{self, BLOCK, Unpacker};
 
 /// Returns the minimum of a block, and the bits of the largest offset from it.
 fn width(block: &[u64]) -> (u64, u32) {

@@ -9,9 +9,11 @@ use bytes::Bytes;
 use skald_model::{SegmentFormat, varint::Reader};
 
 use crate::{
-    codec,
+    encoding::{
+        codec,
+        format::{self, EXPANDED_BYTES_MAX},
+    },
     error::Fault,
-    format::{self, EXPANDED_BYTES_MAX},
 };
 
 /// Maximum size of an inline payload. Longer ones are stored in the chunk.
@@ -19,6 +21,9 @@ pub(crate) const INLINE_MAX: usize = 64;
 /// Tag of an inline payload. Other payloads are tagged with `STORED` plus their codec.
 pub(crate) const INLINE: u8 = 0;
 pub(crate) const STORED: u8 = 1;
+
+/// The number that stands for the chunk of a page's extracted columns, which is none of its payloads.
+pub(crate) const EXTRACTED: u32 = u32::MAX;
 
 const ENDS_EARLY: Fault = Fault::Malformed("fields end early");
 
@@ -206,6 +211,7 @@ pub(crate) struct Payloads {
     parts: Vec<(usize, Bytes)>,
     /// The chunks of format 2, by number.
     chunks: Vec<Option<FetchedChunk>>,
+    extracted: Option<FetchedChunk>,
     /// Payloads that were decompressed ahead of their columns, by chunk and offset.
     peeked: BTreeMap<(usize, usize), Bytes>,
     pub(crate) budget: u64,
@@ -213,11 +219,17 @@ pub(crate) struct Payloads {
     pub(crate) has_exact_times: bool,
 }
 
+impl Default for Payloads {
+    fn default() -> Self {
+        Self::new(Vec::new())
+    }
+}
+
 impl Payloads {
     /// Takes the fetched `parts` of the chunk of a page of format 1, each with its offset.
     pub(crate) fn new(parts: Vec<(usize, Bytes)>) -> Self {
         let budget = EXPANDED_BYTES_MAX as u64;
-        Self { parts, chunks: Vec::new(), peeked: BTreeMap::new(), budget, has_exact_times: true }
+        Self { parts, chunks: Vec::new(), extracted: None, peeked: BTreeMap::new(), budget, has_exact_times: true }
     }
 
     /// Takes the chunks of a page of format 2 in the order of their numbers: the fetched ones with their checksums.
@@ -237,9 +249,9 @@ impl Payloads {
         Ok(())
     }
 
-    /// Returns whether every chunk of a page of format 2 was fetched.
-    pub(crate) fn has_all_chunks(&self) -> bool {
-        self.has_exact_times && self.chunks.iter().all(Option::is_some)
+    /// Adds the chunk of the extracted columns, with its checksum.
+    pub(crate) fn add_extracted(&mut self, bytes: Bytes, crc: u32) {
+        self.extracted = Some(FetchedChunk { bytes, crc: Some(crc) });
     }
 
     /// Like [`Payloads::load`], but keeps the bytes for the next call.
@@ -277,7 +289,8 @@ impl Payloads {
     }
 
     fn in_chunk(&mut self, number: usize, range: &Range<usize>) -> Result<Bytes, Fault> {
-        let chunk = self.chunks.get_mut(number).ok_or(ENDS_EARLY)?.as_mut().ok_or(Fault::NotFetched)?;
+        let chunk = if number == EXTRACTED as usize { Some(&mut self.extracted) } else { self.chunks.get_mut(number) };
+        let chunk = chunk.ok_or(ENDS_EARLY)?.as_mut().ok_or(Fault::NotFetched)?;
         if chunk.crc.is_some_and(|crc| crc32fast::hash(&chunk.bytes) != crc) {
             return Err(Fault::Checksum);
         }

@@ -1,6 +1,6 @@
 //! Parsers for typed values: numbers, addresses and identifiers. Each accepts only texts that print back byte for byte.
 
-use crate::extract::ids::{self, UUID, UUID_LEN};
+use crate::encoding::extract::ids::{self, UUID, UUID_LEN};
 
 /// Longer numbers would not fit into 64 bits.
 const DIGITS_MAX: usize = 18;

@@ -1,7 +1,7 @@
 //! Tests of numbering, sharing and decoding shapes.
 
 use super::*;
-use crate::columns::parse::shape_of;
+use crate::write::parse::shape_of;
 
 #[test]
 fn lines_of_a_shape_get_the_same_number() {

@@ -1,0 +1,5 @@
+//! Sorts, merges and deduplicates rows in memory.
+
+pub(crate) mod append;
+pub(crate) mod merge;
+pub(crate) mod sort;
