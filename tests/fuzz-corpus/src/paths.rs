@@ -1,4 +1,4 @@
-//! The reader of a page's directory of paths and of its copies, with changed bytes and repaired checksums.
+//! The reader of a page's path index and of its copies, with changed bytes and repaired checksums.
 
 use std::{iter, sync::LazyLock};
 
@@ -34,11 +34,11 @@ static OBJECT: LazyLock<Bytes> = LazyLock::new(|| {
 
 /// Reads the input as edits to the directory and the copies of a page. Queries the page, and verifies it.
 pub fn paths(edits: &[u8]) {
-    let object = edited(&OBJECT, edits, |column| matches!(column, Column::PATHS | Column::COPIES));
+    let object = edited(&OBJECT, edits, |column| matches!(column, Column::PATHS | Column::EXTRACTED));
     // A search for a checksum can hit other bytes of the index.
     let Some((_, index)) = open(&object) else { return assert!(edits.len() >= EDIT_BYTES, "the object is sound") };
     for page in plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages {
-        assert!(page.has_directory());
+        assert!(page.has_path_index());
         fields::QUERIES.iter().for_each(|query| drop(fields::grouped(query, &page, &object)));
     }
     let found = verify(&object);

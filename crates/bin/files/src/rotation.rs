@@ -2,6 +2,10 @@
 //!
 //! A file is compared with its neighbours on the disk or in its archive, whether or not those are pushed. So its stream
 //! does not depend on the arguments, and neither a state nor a query is needed.
+//!
+//! Log rotation cuts one log into files, which belong in one stream. But `worker.log.1` may as well be the log of
+//! another process. It joins `worker.log` only if their contents fit one log, which they do not if both were written at
+//! the same time.
 
 mod origin;
 mod outline;

@@ -1,4 +1,9 @@
-//! The state machine of a process.
+//! Decides whether a process keeps its work while a dependency fails.
+//!
+//! If one process cannot reach the bucket, its peers should take over. If none can, all must keep working, or the
+//! cluster would have no ready pod. So health is relative, as in outlier detection: a process yields only to a peer
+//! with fewer failing dependencies. Of three queriers, one that alone cannot read the bucket yields. If all three
+//! cannot, none does.
 
 use std::{collections::BTreeMap, time::Duration};
 

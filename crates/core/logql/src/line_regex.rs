@@ -55,7 +55,7 @@ impl LineRegex {
     }
 
     /// Converts a line to the form that [`Self::captures`] requires.
-    pub(crate) fn view<'l>(&self, line: &'l [u8]) -> Cow<'l, [u8]> {
+    pub(crate) fn haystack<'l>(&self, line: &'l [u8]) -> Cow<'l, [u8]> {
         match self.matches_invalid_utf8 {
             true => match text(line) {
                 Cow::Borrowed(text) => Cow::Borrowed(text.as_bytes()),
@@ -66,8 +66,8 @@ impl LineRegex {
     }
 
     /// Returns the groups of the first match. All of them are valid UTF-8.
-    pub(crate) fn captures(&self, view: &[u8]) -> Option<Groups> {
-        self.regex.captures(view)
+    pub(crate) fn captures(&self, haystack: &[u8]) -> Option<Groups> {
+        self.regex.captures(haystack)
     }
 
     /// Returns the names of the groups in index order.
@@ -131,9 +131,9 @@ mod tests {
     #[test]
     fn groups_are_text() {
         let regex = LineRegex::with_groups("user=(?P<user>\\S+) (?P<rest>.*)").unwrap();
-        let view = regex.view(b"\xffuser=j\xf6rg to S\xe3o");
-        let captures = regex.captures(&view).unwrap();
-        let group = |index| std::str::from_utf8(&view[captures.range(index)]).unwrap();
+        let haystack = regex.haystack(b"\xffuser=j\xf6rg to S\xe3o");
+        let captures = regex.captures(&haystack).unwrap();
+        let group = |index| std::str::from_utf8(&haystack[captures.range(index)]).unwrap();
         assert_eq!((group(1), group(2)), ("j\u{fffd}rg", "to S\u{fffd}o"));
     }
 }

@@ -62,8 +62,8 @@ impl Pipeline {
         let mut is_interleaved = false;
         for run in runs(rows, &candidates) {
             is_interleaved |= run.stored.is_some();
-            let view = self.program.view(rows, &run);
-            self.program.run(rows, &view, &run.selected, |passed| {
+            let base = self.program.base_labels(rows, &run);
+            self.program.run(rows, &base, &run.selected, |passed| {
                 out.push(passed.row as u32);
                 Ok::<(), QueryError>(())
             })?;
@@ -85,11 +85,11 @@ impl Pipeline {
         let candidates = std::mem::take(selection);
         let mut limit_error = None;
         for run in runs(rows, &candidates) {
-            let view = self.program.view(rows, &run);
+            let base = self.program.base_labels(rows, &run);
             for &row in run.selected.iter() {
                 self.program.limit_error = None;
                 let mut has_passed = false;
-                let Ok(()) = self.program.run(rows, &view, &[row], |_| {
+                let Ok(()) = self.program.run(rows, &base, &[row], |_| {
                     has_passed = true;
                     Ok::<(), Infallible>(())
                 });

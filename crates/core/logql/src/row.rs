@@ -4,18 +4,18 @@
 //! output. Stream labels and metadata are read in place, and parsed values live in an arena that is reused for each
 //! row.
 
+mod base;
 mod labels;
 mod names;
 mod nesting;
 mod parsed;
-mod view;
 
 use skald_job::Reservation;
 
+pub use base::BaseLabels;
 pub use labels::RowLabels;
 pub use names::{ERROR, ERROR_DETAILS, NameId, Names, label_hash};
 pub(crate) use nesting::Nesting;
-pub use view::StreamView;
 
 /// The line of a row, which some stages replace.
 #[derive(Debug, Default)]

@@ -52,7 +52,7 @@ use skald_job::Reservation;
 use crate::{
     label_names::ERROR_NAME,
     optimizations::Optimizations,
-    row::{ERROR, LineBuffer, Names, RowLabels, StreamView},
+    row::{BaseLabels, ERROR, LineBuffer, Names, RowLabels},
     syntax::ast::{LabelFilter, LogExpr, Stage},
 };
 
@@ -70,7 +70,7 @@ pub(crate) struct RowContext<'a> {
     pub(crate) timestamp: i64,
     /// Value of `now` in templates, in nanoseconds since the epoch.
     pub(crate) now: i64,
-    pub(crate) view: &'a StreamView<'a>,
+    pub(crate) base: &'a BaseLabels<'a>,
     pub(crate) line: &'a mut LineBuffer,
     pub(crate) labels: &'a mut RowLabels,
     pub(crate) names: &'a mut Names,
@@ -107,7 +107,7 @@ impl StageExec {
     pub(crate) fn run(&mut self, row: &mut RowContext<'_>) -> bool {
         match self {
             Self::LineFilter(filter) => return filter.matches(row.line.get(row.original)),
-            Self::LabelFilter(filter) => return filter.matches(row.view, row.labels),
+            Self::LabelFilter(filter) => return filter.matches(row.base, row.labels),
             Self::Search(search) => return search.matches(row),
             Self::Json(stage) => stage.run(row),
             Self::JsonExpressions(stage) => stage.run(row),

@@ -84,9 +84,9 @@ marks! {
     /// A plan came from the path index that a page stores.
     StoredPaths,
     /// A plan has read extracted columns.
-    Copies,
+    ExtractedColumns,
     /// Only some rows of a shape had such a value.
-    OptionalCopy,
+    OptionalColumn,
     /// `field:value` found its columns through the path index.
     TermPaths,
     /// A plan has read some rows by their paths, and the doubtful rows by their shapes.
@@ -109,6 +109,8 @@ marks! {
     InnerShape,
     /// Groups that differ only in the labels of their series have shared an example.
     KeyedGroups,
+    /// The codes of a label were gathered from several columns in one pass.
+    GatheredColumns,
     /// Series were told apart by hashes of columns.
     Digests,
     /// `unwrap` took its samples from a column.

@@ -138,7 +138,7 @@ pub struct HashedString {
 pub struct Members {
     /// The slot.
     pub slot: usize,
-    /// Their keys. Storage keeps each member whose key's letters and digits begin those of one of these. It cuts
+    /// Their keys. Storage keeps each member whose key's letters and digits begin the letters and digits of one of these keys. It cuts
     /// inner objects likewise: `UserAgent` keeps only `Agent` within `User`, and `User` keeps all of it.
     pub keys: Arc<[String]>,
 }
@@ -344,15 +344,15 @@ pub struct GroupedRows {
     pub groups: Vec<u32>,
     /// The sample of each row. If it is NaN or the list is empty, the example's sample applies.
     pub samples: Vec<f64>,
-    /// For each row, the wrapping sum of the [hashes](Converter::digest) of its hashed slots and metadata, less those
+    /// For each row, the wrapping sum of the [hashes](Converter::digest) of its hashed slots and metadata, less the hashes
     /// of its example's metadata. Empty if all are 0.
     pub digests: Vec<u128>,
-    /// The number of rows whose whole lines were read, including those that were then deselected.
+    /// The number of rows whose whole lines were read, including rows that were then deselected.
     pub whole_rows: usize,
 }
 
 /// The values of keyed labels, such as `path` in `sum by (path)`. The stages do not read them, so groups that differ in
-/// nothing else share an example, and a group's values replace those of that example in the result.
+/// nothing else share an example, and a group's values replace the values of that example in the result.
 #[derive(Clone, Debug, Default)]
 pub struct KeyedValues {
     /// The example of each group.
@@ -378,7 +378,7 @@ impl KeyedValues {
         !value.is_empty() && (value.is_ascii() || str::from_utf8(value).is_ok())
     }
 
-    /// Returns the value that a group has for a label, unless it is that of its example.
+    /// Returns the value that a group has for a label, unless its example has the same value.
     #[inline]
     pub fn get(&self, group: usize, key: usize) -> Option<&[u8]> {
         let span = &self.spans[group * self.keys + key];
@@ -393,7 +393,7 @@ impl GroupedRows {
         self.keyed.as_ref().map_or(group, |keyed| keyed.examples[group as usize]) as usize
     }
 
-    /// Returns the sample of a row, unless it is that of its example.
+    /// Returns the sample of a row, unless its example has the same sample.
     #[inline]
     pub fn sample(&self, row: usize) -> Option<f64> {
         self.samples.get(row).copied().filter(|sample| !sample.is_nan())

@@ -11,7 +11,7 @@
 //! ```
 //!
 //! A *shape* is a line without its values, and each `_` is a *slot*. A row's *code* selects one of the page's shapes.
-//! A *cell* is the value of one row in one column: that of row 2 in `took` has *position* 1. The *head* of a page lists
+//! A *cell* is the value of one row in one column: the cell of row 2 in `took` has *position* 1. The *head* of a page lists
 //! its shapes and describes its columns, whose bytes are the *payloads*. `docs/format/columns.md` works through a page.
 //!
 //! - `shapes`, `ending`: sets of shapes, and the rules that end the values in their slots.
@@ -24,6 +24,7 @@
 //!
 //! Nothing here reads a payload. [`crate::execute`] does that, and [`crate::write::columns`] writes such pages.
 
+pub(crate) mod cache;
 pub(crate) mod column_heads;
 pub(crate) mod description;
 pub(crate) mod encoding;
@@ -43,8 +44,8 @@ pub(crate) mod template;
 use hashbrown::HashMap;
 
 use crate::encoding::hasher::BuildSliceHasher;
-pub use description::{DescriptionCache, PageDescription};
-pub(crate) use fields_block::{FieldsDirectory, PageFields, PlannedFields};
+pub use cache::{DecodedPart, PartCache};
+pub(crate) use fields_block::{FieldsBlock, PageFields, PlannedFields};
 pub(crate) use offsets::{HeadOffsets, SharedOffsets};
 
 /// Maximum shapes per page. Lines of further shapes are kept whole.

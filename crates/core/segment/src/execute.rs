@@ -9,7 +9,7 @@
 //! - `search_tree`, `terms`: apply a plain search.
 //! - `label_filters`: tests each dictionary entry once, and deselects the rows that fail.
 //! - `labels`: filters and groups by stream labels and metadata. `fields` does the same for parsed fields.
-//! - `partition`, `group`, `keyed`: a group is a combination of codes, and groups that differ only in keys share an example.
+//! - `partition`, `group`, `gather`, `keyed`: a group is a combination of codes, and groups that differ only in keys share an example.
 //! - `samples`, `digest`: the numbers and hashes that travel beside the groups.
 //! - `examples`, `restore`, `cursor`, `lengths`: print examples and whole lines, or compute only their lengths.
 //! - `objects`: reads single members of the objects in a column.
@@ -26,6 +26,7 @@ mod examples;
 mod fields;
 #[cfg(test)]
 mod format1_tests;
+mod gather;
 mod group;
 mod hits;
 mod keyed;

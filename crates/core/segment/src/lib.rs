@@ -54,7 +54,7 @@ mod select;
 mod summary;
 mod write;
 
-pub use columns::{DescriptionCache, PageDescription};
+pub use columns::{DecodedPart, PartCache};
 pub use encoding::chunk_encoding::range::{Prefix, ValueRange};
 pub use encoding::codec::Codec;
 pub use error::{Fault, Location, SegmentError, WriteError};

@@ -125,8 +125,8 @@ impl<'p, 'a> PagePlanner<'p, 'a> {
         };
         self.ranges.extend(plan.needs.ranges.iter().cloned());
         let FetchedPage { read, fetched, .. } = *self.page;
-        let lacks_extracted = read.copies.as_ref().is_some_and(|planned| !fetched.has(&planned.range()));
-        Mark::Copies.hit_if(plan.needs.reads_extracted);
+        let lacks_extracted = read.extracted.as_ref().is_some_and(|planned| !fetched.has(&planned.range()));
+        Mark::ExtractedColumns.hit_if(plan.needs.reads_extracted);
         self.is_provisional |= plan.needs.reads_extracted && lacks_extracted;
         if self.may_fetch {
             self.known.push(plan.clone());

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use skald_model::{RowSums, SegmentFormat};
 
 use crate::{
-    columns::{FieldsDirectory, HeadOffsets, PlannedFields, SharedOffsets},
+    columns::{FieldsBlock, HeadOffsets, PlannedFields, SharedOffsets},
     encoding::{
         blocks::{self, Block},
         codec::Codec,
@@ -27,8 +27,7 @@ use crate::{
     },
     error::{Fault, SegmentError},
     indexes::{
-        filter::FilterDirectory, full_text::FullTextIndex, histogram::Histogram, sketch::SketchDirectory,
-        streams::Streams,
+        filter::FilterHeader, full_text::FullTextIndex, histogram::Histogram, sketch::SketchHeader, streams::Streams,
     },
     object::{
         adopt,
@@ -75,10 +74,10 @@ pub struct SectionIndex {
     pub(crate) keys: Vec<Arc<str>>,
     /// Numbers of the keys, sorted by name.
     keys_by_name: Vec<u32>,
-    pub(crate) filters: Option<Arc<FilterDirectory>>,
-    pub(crate) sketches: Option<SketchDirectory>,
+    pub(crate) filters: Option<Arc<FilterHeader>>,
+    pub(crate) sketches: Option<SketchHeader>,
     full_text: Option<Arc<FullTextIndex>>,
-    fields: Option<FieldsDirectory>,
+    fields: Option<FieldsBlock>,
     histogram: Option<Arc<LazyHistogram>>,
     settings: Option<Bytes>,
     is_verbatim: bool,
@@ -152,8 +151,8 @@ impl SectionIndex {
                 HISTOGRAM => histogram = Some(Arc::new(LazyHistogram { block, decoded: OnceLock::new() })),
                 // Not fatal: without its text filters, a section is only slower to search.
                 FILTERS | FILTERS_WITH_MORE_KEYS => {
-                    match block.content().and_then(|content| FilterDirectory::decode(&content)) {
-                        Ok(directory) => filters = Some(directory),
+                    match block.content().and_then(|content| FilterHeader::decode(&content)) {
+                        Ok(header) => filters = Some(header),
                         Err(fault) => damage.push(fail(entry, fault, "text filters")),
                     }
                 }
@@ -185,9 +184,9 @@ impl SectionIndex {
                     parts = Some(Arc::new(decoded.map_err(|fault| fail(entry, fault, "streams table"))?));
                 }
                 FIELDS => {
-                    let directory =
-                        FieldsDirectory::decode(&content(entry, &block)?).ok_or(Fault::Malformed("shapes of lines"));
-                    fields = Some(directory.map_err(|fault| fail(entry, fault, "index region"))?);
+                    let decoded =
+                        FieldsBlock::decode(&content(entry, &block)?).ok_or(Fault::Malformed("shapes of lines"));
+                    fields = Some(decoded.map_err(|fault| fail(entry, fault, "index region"))?);
                 }
                 PAGES => {
                     let table = format1_pages::decode_pages(&content(entry, &block)?);
@@ -213,7 +212,7 @@ impl SectionIndex {
         let sketches = sketches.and_then(|block| {
             let decoded = block
                 .content()
-                .and_then(|content| SketchDirectory::decode(&content, &pages).ok_or(Fault::Malformed("batches")));
+                .and_then(|content| SketchHeader::decode(&content, &pages).ok_or(Fault::Malformed("batches")));
             decoded.map_err(|fault| damage.push(fail(entry, fault, "sketches"))).ok()
         });
         let full_text = full_text.and_then(|block| {
@@ -311,8 +310,8 @@ impl SectionIndex {
 
     /// Returns the shapes and head of `page`, or `None` if its lines are text.
     pub(crate) fn fields_of(&self, page: &PageMeta) -> Option<PlannedFields> {
-        let directory = self.fields.as_ref().filter(|_| page.encoding == PAGE_FIELDS)?;
-        directory.page(self.columnar.partition_point(|&first_row| first_row < page.first_row))
+        let block = self.fields.as_ref().filter(|_| page.encoding == PAGE_FIELDS)?;
+        block.page(self.columnar.partition_point(|&first_row| first_row < page.first_row))
     }
 
     /// Returns whether the section was flushed in `format`, with `codec` and
@@ -337,7 +336,7 @@ impl SectionIndex {
         self.row_sums.as_ref()
     }
 
-    /// The directory of its full-text index. Flushed sections have none, also once a fold has adopted them.
+    /// The header of its full-text index. Flushed sections have none, also once a fold has adopted them.
     pub fn full_text(&self) -> Option<&Arc<FullTextIndex>> {
         self.full_text.as_ref()
     }
@@ -363,7 +362,7 @@ impl SectionIndex {
     /// Returns the approximate heap size of the index, for caches.
     pub fn heap_bytes(&self) -> usize {
         let filters = self.filters.as_ref().map_or(0, |filters| filters.heap_bytes());
-        let fields = self.fields.as_ref().map_or(0, FieldsDirectory::heap_bytes);
+        let fields = self.fields.as_ref().map_or(0, FieldsBlock::heap_bytes);
         let histogram =
             self.histogram.as_ref().map_or(0, |h| h.block.stored.len() + h.block.raw_len as usize * CELL_GROWTH);
         // A page has about as many columns as chunks.
@@ -405,7 +404,7 @@ impl SectionIndex {
             && page_rows == Some(entry.rows)
             && self.fills(stored, entry.data.end - entry.data.start)
             && self.pages_have_streams()
-            && self.columnar.len() == self.fields.as_ref().map_or(0, FieldsDirectory::page_count)
+            && self.columnar.len() == self.fields.as_ref().map_or(0, FieldsBlock::page_count)
     }
 
     /// Returns whether the first and the last row of each page are in the streams that it names.
@@ -416,7 +415,7 @@ impl SectionIndex {
         })
     }
 
-    /// Returns the rows of the stream `number`, or those of its block if that is not loaded.
+    /// Returns the rows of the stream `number`, or the rows of its block if that is not loaded.
     fn rows_around(&self, number: usize) -> Option<Range<u64>> {
         let own = self.streams.try_get(number).map(|stream| stream.first_row..stream.first_row + stream.rows);
         own.or_else(|| self.parts.as_ref()?.rows_around(number))

@@ -152,8 +152,8 @@ pub fn plan_streams(index: &SectionIndex, selected: &StreamSet, times: &TimeSet,
             is_summarised: false,
             chunks,
             minutes: optional(Column::MINUTES),
-            directory: optional(Column::PATHS),
-            copies: optional(Column::COPIES),
+            path_index: optional(Column::PATHS),
+            extracted: optional(Column::EXTRACTED),
         });
     }
     let streams = matching.len();

@@ -43,7 +43,7 @@ const MINUTES: u64 = 128;
 /// Approximate factor by which the content of a block grows when it is decoded.
 const DECODED_GROWTH: u64 = 4;
 
-/// Returns whether a window with this many folded sections and stored bytes gets a summary. Those of small tenants do
+/// Returns whether a window with this many folded sections and stored bytes gets a summary. The windows of small tenants do
 /// not: their few sections are soon merged into one.
 pub fn is_worth_summarising(sections: usize, stored_bytes: u64) -> bool {
     sections >= 16 || (sections >= 4 && stored_bytes >= 32 << 20)

@@ -68,7 +68,7 @@ const PAGE_CELLS_MAX: usize = 64;
 const SPARSE_ROWS: usize = 64;
 
 /// Bytes of lines from which a page of a complete flushed section ends with its service. Such a section has few rows of
-/// each service, and a query for one would otherwise decode mostly those of its neighbours.
+/// each service, and a query for one would otherwise decode mostly the lines of its neighbours.
 const SERVICE_PAGE_BYTES: usize = 128 << 10;
 
 /// Bytes of lines from which a page ends where the format changes, and the rows that must follow.
@@ -229,7 +229,7 @@ impl<W: Write> ObjectWriter<W> {
         Ok((self.out, directory))
     }
 
-    /// Returns the bytes of the pages so far, including those of a group that is still in memory.
+    /// Returns the bytes of the pages so far, including a group that is still in memory.
     pub fn bytes_written(&self) -> u64 {
         self.position
     }

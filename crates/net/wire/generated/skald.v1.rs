@@ -4154,7 +4154,7 @@ pub struct TaskStats {
     /// Part of pages_read in which a full-text index decided a filter.
     #[prost(uint64, tag = "47")]
     pub pages_selected_by_index: u64,
-    /// Part of pages_read whose columns were found in their stored directory of paths.
+    /// Part of pages_read whose columns were found in their stored path index.
     #[prost(uint64, tag = "48")]
     pub pages_read_by_paths: u64,
 }

@@ -1,7 +1,7 @@
 //! The HTTP API: `POST /compactor/run`, changes of format (`rewrite`), the retention preview (`preview`) and
 //! Loki's delete API (`deletes`).
 //!
-//! The last two reach the catalog through `requests`, independently of the lanes.
+//! The last two reach the catalog through `requests`, independently of the queues.
 
 mod common;
 mod deletes;
@@ -20,25 +20,25 @@ use axum::{
 };
 
 pub(crate) use self::{common::Api, requests::RequestStore};
-use crate::{error::CompactError, lanes::Lanes};
+use crate::{error::CompactError, queues::JobQueues};
 
 /// Builds all routes.
 ///
 /// `POST /compactor/run` forces a round and waits for it. It returns 200 with the summary, or 204 if there was nothing
 /// to do.
-pub(crate) fn router(lanes: Lanes, api: Arc<Api>) -> Router {
+pub(crate) fn router(queues: JobQueues, api: Arc<Api>) -> Router {
     let run = Router::new()
         .route("/compactor/run", post(run))
         .route("/compactor/rewrite", get(rewrite::survey).post(rewrite::step))
-        .with_state(lanes);
+        .with_state(queues);
     let routes = Router::new()
         .route("/compactor/retention", get(preview::retention))
         .route("/loki/api/v1/delete", deletes::route(api.retention_enabled));
     run.merge(routes.with_state(api))
 }
 
-async fn run(State(lanes): State<Lanes>) -> Response {
-    match lanes.run_now().await {
+async fn run(State(queues): State<JobQueues>) -> Response {
+    match queues.run_now().await {
         Ok(summary) if summary.is_idle() => StatusCode::NO_CONTENT.into_response(),
         Ok(summary) => Json(summary).into_response(),
         Err(error @ CompactError::Stopping) => (StatusCode::SERVICE_UNAVAILABLE, error.to_string()).into_response(),

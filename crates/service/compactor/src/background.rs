@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::error::CompactError;
 
-/// A lane has fallen behind once it has had work for this long without a break. The next fold is due by then.
+/// A queue has fallen behind once it has had work for this long without a break. The next fold is due by then.
 const OVERDUE_AFTER: Duration = Duration::from_secs(300);
 
 struct Background {
@@ -26,7 +26,7 @@ tokio::task_local! {
     static BACKGROUND: Background;
 }
 
-/// Runs the `jobs` of a lane that has had work since `busy_since`.
+/// Runs the `jobs` of a queue that has had work since `busy_since`.
 pub(crate) fn run<F: Future>(
     workers: &Workers,
     busy_since: Instant,
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_lane_gives_way_until_it_has_fallen_behind() {
+    async fn a_queue_gives_way_until_it_has_fallen_behind() {
         let classes = run(&Workers::new(1), Instant::now(), async {
             let first = class();
             tokio::time::sleep(OVERDUE_AFTER).await;

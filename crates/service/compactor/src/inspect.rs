@@ -20,7 +20,7 @@ pub(crate) struct Damage {
     /// The first fault that was found.
     pub(crate) cause: String,
     /// The unreadable rows. There are none if only the directory, runs of minutes, a full-text index or
-    /// directories of paths are damaged.
+    /// path indexes are damaged.
     pub(crate) extents: Vec<Extent>,
     /// By the offset of a section's data.
     sections: BTreeMap<u64, Unreadable>,

@@ -1,4 +1,4 @@
-//! The compactor's jobs. `round` says which lane runs them, and in which order.
+//! The compactor's jobs. `round` says which queue runs them, and in which order.
 //!
 //! - `fix`: rewrites the catalog's own damaged objects.
 //! - `seal`: ends the logs of absent writers.

@@ -15,7 +15,7 @@
 //! - `jobs`: one module each for seal, heal, fold, expire, delete, review, merge and garbage collection.
 //! - `neighbours`, `division`, `notify`: input from gossip, the share of the work, and announcements of new roots.
 //! - `observation`: the reads before a fold is planned.
-//! - `round`, `worker`, `lanes`: the order of the jobs, and the three tasks that run them.
+//! - `round`, `worker`, `queues`: the order of the jobs, and the three tasks that run them.
 //! - `api`: the HTTP routes, including Loki's delete API.
 //! - `service`: [`Compactor`], which wires the parts together as [`CompactorConfig`] says.
 //!
@@ -41,13 +41,13 @@ mod ids;
 mod indexes;
 mod inspect;
 mod jobs;
-mod lanes;
 mod metrics;
 mod neighbours;
 mod notify;
 mod observation;
 mod overlaps;
 mod periods;
+mod queues;
 mod rewrite;
 mod round;
 mod rules;

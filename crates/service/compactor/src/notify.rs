@@ -110,7 +110,7 @@ impl Notifier {
     }
 }
 
-/// Announces the roots of all lanes from one task, so that no job waits for a gateway and no root is announced twice.
+/// Announces the roots of all queues from one task, so that no job waits for a gateway and no root is announced twice.
 #[derive(Clone, Default)]
 pub(crate) struct Announcer {
     newest: watch::Sender<u64>,
@@ -123,7 +123,7 @@ impl Announcer {
         self.newest.send_modify(|newest| *newest = generation.max(*newest));
     }
 
-    /// The newest generation that any lane has raised.
+    /// The newest generation that any queue has raised.
     pub(crate) fn newest(&self) -> u64 {
         *self.newest.borrow()
     }

@@ -1,4 +1,4 @@
-//! C1: all that the lane of folds reads before it plans, usually in one round trip.
+//! C1: all that the queue of folds reads before it plans, usually in one round trip.
 //!
 //! The logs are read above the last known root while that root is polled. They are read again only if the poll shows
 //! that this was not enough.

@@ -68,14 +68,14 @@ const TASK_BYTES: u64 = 128 << 20;
 const FETCHED_DIVISOR: u64 = 4;
 
 /// Each round trip costs requests for every input, and a window has hundreds of adopted sections. So a task fetches up to
-/// this much of each input at a time, if its lane has memory to spare.
+/// this much of each input at a time, if its queue has memory to spare.
 const FETCHED_INPUT_BYTES: u64 = 4 << 20;
 /// Limit on the bytes that a task then fetches at a time.
 const FETCHED_BYTES_MAX: u64 = 128 << 20;
 
-/// The tasks of one lane together reserve at most the memory limit divided by this. The budget has room for all
-/// three lanes, so none waits for the memory of another.
-const LANE_MEMORY_DIVISOR: u64 = 8;
+/// The tasks of one queue together reserve at most the memory limit divided by this. The budget has room for all
+/// three queues, so none waits for the memory of another.
+const QUEUE_MEMORY_DIVISOR: u64 = 8;
 
 /// Rewrites sections into new packs. Clones share the limit on running tasks.
 #[derive(Clone)]
@@ -109,7 +109,7 @@ impl Rewriter {
             field_columns: config.field_columns,
             format: config.segment_format,
         };
-        let fitting = usize::try_from(memory.limit() / LANE_MEMORY_DIVISOR / TASK_BYTES).unwrap_or(usize::MAX);
+        let fitting = usize::try_from(memory.limit() / QUEUE_MEMORY_DIVISOR / TASK_BYTES).unwrap_or(usize::MAX);
         let tasks_max = config.cores.min(fitting).max(1);
         Self {
             settings,
@@ -134,7 +134,7 @@ impl Rewriter {
     }
 
     fn task_bytes(&self) -> u64 {
-        TASK_BYTES.min(self.memory.limit() / LANE_MEMORY_DIVISOR)
+        TASK_BYTES.min(self.memory.limit() / QUEUE_MEMORY_DIVISOR)
     }
 
     /// The fetched bytes that are part of the memory of every task.
@@ -294,7 +294,7 @@ impl Rewriter {
 
 /// The bytes that a task with inputs of these `stored` sizes fetches at a time, beyond those that its memory includes.
 fn further_bytes(memory_limit: u64, tasks_max: usize, stored: impl Iterator<Item = u64>) -> u64 {
-    let spare = (memory_limit / LANE_MEMORY_DIVISOR / tasks_max as u64).saturating_sub(TASK_BYTES);
+    let spare = (memory_limit / QUEUE_MEMORY_DIVISOR / tasks_max as u64).saturating_sub(TASK_BYTES);
     let wanted: u64 = stored.map(|bytes| bytes.min(FETCHED_INPUT_BYTES)).sum();
     wanted.min(FETCHED_BYTES_MAX).saturating_sub(TASK_BYTES / FETCHED_DIVISOR).min(spare)
 }
@@ -304,7 +304,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_task_with_many_inputs_takes_the_memory_that_its_lane_can_spare() {
+    fn only_a_task_with_many_inputs_takes_the_memory_that_its_queue_can_spare() {
         // MiB of the process, its tasks, the number and the MiB of the inputs, and the further MiB
         for (limit, tasks, count, size, further) in [
             (4096, 2, 200, 2, 96),

@@ -18,9 +18,9 @@ pub(crate) enum Job {
     Transpose,
 }
 
-/// A task that runs some of the jobs, one at a time. No lane waits for the jobs of another.
+/// A task that runs some of the jobs, one at a time. No queue waits for the jobs of another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Lane {
+pub(crate) enum JobQueue {
     /// Follows the logs.
     Fold,
     /// Rewrites folded sections.
@@ -29,7 +29,7 @@ pub(crate) enum Lane {
     Collect,
 }
 
-impl Lane {
+impl JobQueue {
     /// Most urgent first. Damage blocks the other jobs.
     pub(crate) fn jobs(self) -> &'static [Job] {
         match self {
@@ -147,7 +147,7 @@ mod tests {
 
     /// The job that gets the next turn if all have work without end.
     fn turn(round: &mut Round) -> Option<Job> {
-        let job = Lane::Merge.jobs().iter().copied().find(|&job| round.may_run(job))?;
+        let job = JobQueue::Merge.jobs().iter().copied().find(|&job| round.may_run(job))?;
         round.begin_turn(job);
         Some(job)
     }
@@ -157,7 +157,7 @@ mod tests {
         let mut round = Round::default();
         assert_eq!([turn(&mut round), turn(&mut round)], [Some(Job::Heal); 2]);
         round.begin_last_turns();
-        assert_eq!(std::iter::from_fn(|| turn(&mut round)).collect::<Vec<_>>(), Lane::Merge.jobs());
+        assert_eq!(std::iter::from_fn(|| turn(&mut round)).collect::<Vec<_>>(), JobQueue::Merge.jobs());
         round.fail(Job::Delete, CompactError::Stopping);
         round.resume();
         assert!(round.may_run(Job::Expire) && !round.may_run(Job::Delete));

@@ -69,7 +69,7 @@ pub(crate) struct Rules {
     deletions: Deletions,
     /// Finished requests. A stalled ingester or an older volume may still bring rows that match them.
     done: Vec<DeleteRequest>,
-    /// Numbers of the requests that have failed in this job. Another lane may make `deletions` forget them meanwhile.
+    /// Numbers of the requests that have failed in this job. Another queue may make `deletions` forget them meanwhile.
     failed_here: Arc<Mutex<BTreeSet<u64>>>,
     /// The job's root. Requests of later roots are not included.
     root: Arc<Root>,

@@ -1,4 +1,4 @@
-//! The service: wires the lanes and the HTTP API together, and shuts them down.
+//! The service: wires the queues and the HTTP API together, and shuts them down.
 
 use std::{sync::Arc, time::Duration};
 
@@ -24,11 +24,11 @@ use crate::{
     error::CompactError,
     ids::RandomIds,
     jobs::Context,
-    lanes::Lanes,
     metrics::CompactorMetrics,
     neighbours::Neighbours,
     notify::{Announce, MarkSealed, Notifier},
     periods::{CurrentLimits, PeriodRecorder, Periods},
+    queues::JobQueues,
     rewrite::Rewriter,
     rules::LimitsOf,
     sizes::{MeasureDisk, Sizes},
@@ -74,20 +74,20 @@ pub struct CompactorParts {
     pub memory: Memory,
     /// The process's workers, on which jobs give way to queries.
     pub workers: Workers,
-    /// Stops the lanes. Jobs in progress are dropped.
+    /// Stops the queues. Jobs in progress are dropped.
     pub shutdown: CancellationToken,
 }
 
 /// The running service.
 pub struct Compactor {
-    lanes: Lanes,
+    queues: JobQueues,
     api: Arc<Api>,
     time: TrustedClock,
     period_recorder: Arc<PeriodRecorder>,
 }
 
 impl Compactor {
-    /// Starts the lanes. Returns without reading the bucket.
+    /// Starts the queues. Returns without reading the bucket.
     pub fn start(parts: CompactorParts, registry: &mut Registry) -> Arc<Self> {
         let metrics = CompactorMetrics::register(registry);
         let catalog = Catalog::new(parts.store, SHARD_ZERO);
@@ -157,12 +157,12 @@ impl Compactor {
             bucket_time: Timestamp::MIN,
             time: time.clone(),
         };
-        Arc::new(Self { lanes: Lanes::start(context, notifier, parts.shutdown), api, time, period_recorder })
+        Arc::new(Self { queues: JobQueues::start(context, notifier, parts.shutdown), api, time, period_recorder })
     }
 
     /// Returns a source of the trusted time that costs no request. Waits briefly until it has one.
     pub async fn trusted_time(&self) -> Arc<dyn Fn() -> Option<Timestamp> + Send + Sync> {
-        // The lanes load it later if this fails.
+        // The queues load it later if this fails.
         let _ = timeout(RECORD_TIMEOUT, self.time.prepare()).await;
         let time = self.time.clone();
         Arc::new(move || time.estimate())
@@ -174,22 +174,22 @@ impl Compactor {
     /// # Errors
     /// If a job fails or the compactor is shutting down.
     pub async fn run_now(&self) -> Result<FoldSummary, CompactError> {
-        self.lanes.run_now().await
+        self.queues.run_now().await
     }
 
     /// The HTTP routes: `/compactor/run`, `/compactor/rewrite`, `/compactor/retention` and Loki's delete API.
     pub fn router(&self) -> Router {
-        api::router(self.lanes.clone(), self.api.clone())
+        api::router(self.queues.clone(), self.api.clone())
     }
 
     /// The interface for other compactors.
     pub fn peer_api(&self) -> Arc<dyn CompactorApi> {
-        Arc::new(self.lanes.clone())
+        Arc::new(self.queues.clone())
     }
 
-    /// Stops the lanes and waits for them.
+    /// Stops the queues and waits for them.
     pub async fn shutdown(&self) {
-        self.lanes.shutdown().await;
+        self.queues.shutdown().await;
         // Without it, the next start takes the last minutes of this run for a jump.
         let _ = timeout(RECORD_TIMEOUT, self.time.save()).await;
         // Without this, a short period only takes some minutes longer to hold.

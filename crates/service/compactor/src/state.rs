@@ -22,7 +22,7 @@ use crate::{
     config::CompactorConfig, division::Division, ids::RandomIds, metrics::CompactorMetrics, schedule::Schedule,
 };
 
-/// The catalog of one shard as one lane last read it.
+/// The catalog of one shard as one queue last read it.
 ///
 /// Clones have views of their own. They share the suspects, and the cursor with its pages. So they commit in turn.
 #[derive(Clone)]
@@ -91,7 +91,7 @@ impl CatalogState {
         self.view.content().clone()
     }
 
-    /// Whether the newest root that any lane has seen has loss records.
+    /// Whether the newest root that any queue has seen has loss records.
     pub(crate) async fn has_losses(&self) -> bool {
         !self.cursor.lock().await.content().root().losses.is_empty()
     }
@@ -226,7 +226,7 @@ impl CatalogState {
         Ok(content)
     }
 
-    /// Saves the next refresh of any lane a round trip, if another compactor has seen the root of `generation`.
+    /// Saves the next refresh of any queue a round trip, if another compactor has seen the root of `generation`.
     pub(crate) async fn expect(&self, generation: u64) {
         self.cursor.lock().await.expect(generation);
     }
@@ -237,14 +237,14 @@ impl CatalogState {
         async move { cursor.lock().await.refresh().await.map(drop) }
     }
 
-    /// Takes the newest root that any lane has seen. Returns whether it is [fresh](RootCursor::is_fresh).
+    /// Takes the newest root that any queue has seen. Returns whether it is [fresh](RootCursor::is_fresh).
     pub(crate) async fn catch_up(&mut self) -> bool {
         let cursor = self.cursor.clone().lock_owned().await;
         self.install(cursor.content().clone());
         cursor.is_fresh()
     }
 
-    /// Takes the newest root that any lane has seen, and refreshes it unless that was less than `age_max` ago.
+    /// Takes the newest root that any queue has seen, and refreshes it unless that was less than `age_max` ago.
     pub(crate) async fn follow(&mut self, age_max: Duration) -> Result<(), CatalogError> {
         let mut cursor = self.cursor.clone().lock_owned().await;
         if !cursor.is_confirmed_within(age_max) {

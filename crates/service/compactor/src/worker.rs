@@ -1,4 +1,4 @@
-//! The task of a lane: runs its jobs in rounds, on a timer or on request.
+//! The task of a queue: runs its jobs in rounds, on a timer or on request.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::{
     },
     notify::{Announcer, Notifier},
     observation::{Findings, Observation},
-    round::{Job, Lane, Round, Scope},
+    round::{Job, JobQueue, Round, Scope},
     summary::FoldSummary,
 };
 
@@ -45,9 +45,9 @@ impl WorkerHandle {
     }
 }
 
-/// Runs the jobs of one lane, one at a time.
+/// Runs the jobs of one queue, one at a time.
 pub(crate) struct Worker {
-    lane: Lane,
+    queue: JobQueue,
     /// The start of the first of the rounds that have ended with work left.
     busy_since: Option<Instant>,
     context: Context,
@@ -71,7 +71,12 @@ pub(crate) struct Worker {
 }
 
 impl Worker {
-    pub(crate) fn new(lane: Lane, context: Context, notifier: Notifier, announcer: Announcer) -> (Self, WorkerHandle) {
+    pub(crate) fn new(
+        queue: JobQueue,
+        context: Context,
+        notifier: Notifier,
+        announcer: Announcer,
+    ) -> (Self, WorkerHandle) {
         let (sender, requests) = mpsc::channel(RUNS_WAITING_MAX);
         let config = &context.config;
         let worker = Self {
@@ -89,7 +94,7 @@ impl Worker {
             gc: GcJob::new(config),
             tidy: TidyJob::new(config),
             usage: UsageJob::new(),
-            lane,
+            queue,
             busy_since: None,
             context,
             notifier,
@@ -121,7 +126,7 @@ impl Worker {
         }
     }
 
-    /// Runs one round, unless this compactor has no share in the lane, and counts its failure.
+    /// Runs one round, unless this compactor has no share in the queue, and counts its failure.
     async fn round(&mut self, scope: Scope) -> Result<FoldSummary, CompactError> {
         self.divide(scope);
         let Context { division, metrics, .. } = &self.context;
@@ -137,7 +142,7 @@ impl Worker {
         let busy_since = self.busy_since.take().unwrap_or_else(Instant::now);
         let workers = self.context.workers.clone();
         let outcome = background::run(&workers, busy_since, Box::pin(self.run_jobs(scope, busy_since))).await;
-        if self.lane == Lane::Fold {
+        if self.queue == JobQueue::Fold {
             self.context.state.report_unfolded();
             // After a failure, the view may lack rows.
             let is_harmless = outcome.is_ok() && Box::pin(doubt::is_harmless(&self.context)).await;
@@ -158,25 +163,25 @@ impl Worker {
         self.context.division = if scope == Scope::All { division.undivided() } else { division };
     }
 
-    /// Runs the lane's [`Job`]s until no work is left. Only a root that cannot be read ends the round early. Any other
+    /// Runs the queue's [`Job`]s until no work is left. Only a root that cannot be read ends the round early. Any other
     /// error is returned at its end.
     async fn run_jobs(&mut self, scope: Scope, busy_since: Instant) -> Result<FoldSummary, CompactError> {
         let forced = scope.is_forced();
         let mut round = Round::default();
         self.heal.begin_round();
-        match self.lane {
-            Lane::Fold if self.context.division.is_leader => {
+        match self.queue {
+            JobQueue::Fold if self.context.division.is_leader => {
                 Box::pin(self.lead(&mut round, scope == Scope::All)).await?
             }
-            Lane::Fold => Box::pin(self.observe(&mut round)).await?,
-            // The lane of folds polls the root. The others need it fresher only to plan among other compactors.
-            Lane::Merge if !self.context.division.peers.is_empty() => _ = self.context.state.refresh().await?,
-            Lane::Merge | Lane::Collect => self.context.state.follow(self.context.config.interval).await?,
+            JobQueue::Fold => Box::pin(self.observe(&mut round)).await?,
+            // The queue of folds polls the root. The others need it fresher only to plan among other compactors.
+            JobQueue::Merge if !self.context.division.peers.is_empty() => _ = self.context.state.refresh().await?,
+            JobQueue::Merge | JobQueue::Collect => self.context.state.follow(self.context.config.interval).await?,
         }
-        if self.lane == Lane::Collect {
+        if self.queue == JobQueue::Collect {
             Box::pin(self.context.time.tick()).await;
         }
-        if self.lane == Lane::Collect && self.context.division.is_leader {
+        if self.queue == JobQueue::Collect && self.context.division.is_leader {
             Box::pin(self.collect(&mut round, forced)).await;
         }
         self.merge.begin_round(&self.context, forced);
@@ -216,7 +221,7 @@ impl Worker {
             if summary.lost > 0 || !scope.is_forced() {
                 // Another compactor is active, or time has passed, so the view may be stale.
                 self.divide(scope);
-                if self.lane == Lane::Fold {
+                if self.queue == JobQueue::Fold {
                     Box::pin(self.observe(round)).await?;
                 } else {
                     self.context.state.refresh().await?;
@@ -226,7 +231,7 @@ impl Worker {
         Ok(is_work_left)
     }
 
-    /// The leader's work in the lane that collects. Usage is independent of the catalog, so its job runs meanwhile.
+    /// The leader's work in the queue that collects. Usage is independent of the catalog, so its job runs meanwhile.
     async fn collect(&mut self, round: &mut Round, forced: bool) {
         let mut usage_context = self.context.clone();
         let garbage = async {
@@ -307,14 +312,14 @@ impl Worker {
     async fn run_next(&mut self, round: &mut Round, forced: bool) -> Option<FoldSummary> {
         let context = &mut self.context;
         context.begin_job().await;
-        for &job in self.lane.jobs() {
+        for &job in self.queue.jobs() {
             if !round.may_run(job) {
                 continue;
             }
             round.begin_turn(job);
             let outcome = match job {
                 Job::Cut | Job::Review if !context.division.is_leader => continue,
-                Job::Heal => Box::pin(self.heal.run(context, self.lane)).await,
+                Job::Heal => Box::pin(self.heal.run(context, self.queue)).await,
                 Job::Fold => self.fold.run(context, forced).await,
                 // Rows expire all the time, so once per round is enough.
                 Job::Cut => Box::pin(self.cut.run(context, forced)).await.inspect(|_| round.stop(job)),

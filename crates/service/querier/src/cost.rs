@@ -48,7 +48,7 @@ pub(crate) struct TaskCost {
     pub(crate) pages_skipped_by_index: AtomicU64,
     /// Part of `pages_read` in which the full-text index has decided a filter.
     pub(crate) pages_selected_by_index: AtomicU64,
-    /// Part of `pages_read` whose columns were found in their stored directory of paths.
+    /// Part of `pages_read` whose columns were found in their stored path index.
     pub(crate) pages_read_by_paths: AtomicU64,
     pub(crate) duplicates: AtomicU64,
     pub(crate) ingesters: AtomicU64,

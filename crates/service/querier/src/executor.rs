@@ -137,7 +137,7 @@ impl Executor {
             deletions: self.deletions.clone(),
             excluded: HashSet::new(),
             takes_sections: true,
-            trusts_dry_runs: true,
+            trusts_plans: true,
             unreadable: Vec::new(),
         };
         let mut section_attempts = SECTION_ATTEMPTS;
@@ -151,10 +151,10 @@ impl Executor {
             };
             let failure = match result {
                 Ok(value) => return Ok(value),
-                Err(Failure::Undecodable(error)) if error.fault == Fault::NotFetched && storage.trusts_dry_runs => {
-                    tracing::warn!(%tenant, %error, "a dry run has missed a column; the task is tried again with whole pages");
+                Err(Failure::Undecodable(error)) if error.fault == Fault::NotFetched && storage.trusts_plans => {
+                    tracing::warn!(%tenant, %error, "a plan has missed a column; the task is tried again with whole pages");
                     self.metrics.missed_columns.inc();
-                    storage.trusts_dry_runs = false;
+                    storage.trusts_plans = false;
                     cost.forget_rows();
                     continue;
                 }

@@ -61,7 +61,7 @@ pub(crate) struct Fetcher {
     pub(crate) memory: Memory,
     flights: Arc<Flights>,
     whole_sections: Arc<WholeSections>,
-    /// Withholds the columns that a dry run names, as if it had missed them.
+    /// Withholds the columns that a plan names, as if it had missed them.
     #[cfg(test)]
     pub(crate) misses_columns: bool,
 }

@@ -1,4 +1,4 @@
-//! Generates wide lines of many forms, with objects whose keys vary, so that pages get directories of paths and copies.
+//! Generates wide lines of many forms, with objects whose keys vary, so that pages get path indexes and copies.
 
 use skald_bench_corpus::Random;
 

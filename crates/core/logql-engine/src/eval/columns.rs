@@ -4,7 +4,7 @@ use hashbrown::HashMap;
 use skald_go_compat::text;
 use skald_logql::{
     pipeline::Passed,
-    row::{NameId, Names, RowLabels, StreamView},
+    row::{BaseLabels, NameId, Names, RowLabels},
 };
 use skald_model::{Labels, LabelsBuilder};
 use smallvec::SmallVec;
@@ -40,10 +40,10 @@ impl Columns {
     /// Adds a line with its labels.
     #[inline]
     pub(super) fn add(&mut self, timestamp: i64, arrival: u64, passed: &Passed<'_>) -> Row {
-        let Passed { view, labels, names, line: text, .. } = passed;
+        let Passed { base, labels, names, line: text, .. } = passed;
         let (line, values, ends) = (self.lines.len(), self.values.len(), self.ends.len());
         self.lines.extend_from_slice(text);
-        let metadata: SmallVec<[(NameId, &[u8]); 8]> = labels.metadata_pairs(view).collect();
+        let metadata: SmallVec<[(NameId, &[u8]); 8]> = labels.metadata_pairs(base).collect();
         let found = (0..metadata.len() + labels.pairs_len()).map(|i| match metadata.get(i) {
             Some((name, _)) => *name,
             None => labels.pair_name(i - metadata.len()),
@@ -60,25 +60,25 @@ impl Columns {
             }
             self.ends.push((self.values.len() - values) as u32);
         }
-        let (names_number, stream) = (set.number, self.stream(view, labels, names));
+        let (names_number, stream) = (set.number, self.stream(base, labels, names));
         let (line_len, values_len) = (text.len() as u32, (self.values.len() - values) as u32);
         Row { timestamp, arrival, line, line_len, values, values_len, ends, names: names_number, stream }
     }
 
     /// Returns the index of the stream formed by a line's visible stream labels.
-    fn stream(&mut self, view: &StreamView<'_>, labels: &RowLabels, names: &Names) -> u32 {
-        let visible = || labels.stream_pairs(view).map(|(name, _)| name);
+    fn stream(&mut self, base: &BaseLabels<'_>, labels: &RowLabels, names: &Names) -> u32 {
+        let visible = || labels.stream_pairs(base).map(|(name, _)| name);
         if let Some((last_visible, number)) = &self.last_visible
             && visible().eq(last_visible.iter().copied())
         {
             return *number;
         }
         let last_visible: SmallVec<[NameId; 8]> = visible().collect();
-        let stream = if last_visible.len() == view.labels.len() {
-            view.labels.clone()
+        let stream = if last_visible.len() == base.labels.len() {
+            base.labels.clone()
         } else {
             self.builder.clear();
-            labels.stream_pairs(view).for_each(|(name, value)| self.builder.push(names.text(name), value));
+            labels.stream_pairs(base).for_each(|(name, value)| self.builder.push(names.text(name), value));
             self.builder.build()
         };
         let number = self.stream_number(stream);

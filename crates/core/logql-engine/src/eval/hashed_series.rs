@@ -12,7 +12,7 @@ use skald_logql::{
     QueryError,
     budget::Account,
     label_names,
-    row::{NameId, Names, RowLabels, StreamView, label_hash},
+    row::{BaseLabels, NameId, Names, RowLabels, label_hash},
 };
 use skald_model::Labels;
 
@@ -58,10 +58,10 @@ impl HashedSeries {
         }
     }
 
-    /// Returns whether [`HashedSeries::number_of_row`] suits the rows of `view`. Renamed metadata does not, because it
+    /// Returns whether [`HashedSeries::number_of_row`] suits the rows of `base`. Renamed metadata does not, because it
     /// may share its name with another label.
-    pub(super) fn takes_rows(view: &StreamView<'_>, names: &Names) -> bool {
-        let mut metadata = view.metadata().iter().map(|(name, _)| *name).chain(view.sparse_names());
+    pub(super) fn takes_rows(base: &BaseLabels<'_>, names: &Names) -> bool {
+        let mut metadata = base.metadata().iter().map(|(name, _)| *name).chain(base.sparse_names());
         metadata.all(|name| label_names::original(names.text(name)).is_none())
     }
 
@@ -69,19 +69,19 @@ impl HashedSeries {
     pub(super) fn number_of_row(
         &mut self,
         row: &RowLabels,
-        view: &StreamView<'_>,
+        base: &BaseLabels<'_>,
         names: &Names,
         without: &[NameId],
         account: &mut Account,
     ) -> Result<u32, QueryError> {
-        let texts = row.stream_pairs(view).chain(row.parsed_pairs()).filter(|(name, _)| !without.contains(name));
+        let texts = row.stream_pairs(base).chain(row.parsed_pairs()).filter(|(name, _)| !without.contains(name));
         let hash = texts.fold(0, |hash, (name, value)| add(hash, names.hash(name), value.as_bytes()));
-        let metadata = row.metadata_pairs(view).filter(|(name, _)| !without.contains(name));
+        let metadata = row.metadata_pairs(base).filter(|(name, _)| !without.contains(name));
         let hash = metadata.fold(hash, |hash, (name, value)| match value.is_ascii() {
             true => add(hash, names.hash(name), value),
             false => add(hash, names.hash(name), text(value).as_bytes()),
         });
-        self.number_with(hash, |name, _| row.get(view, name).unwrap_or_default(), account)
+        self.number_with(hash, |name, _| row.get(base, name).unwrap_or_default(), account)
     }
 
     /// Returns the number of the series with these labels.

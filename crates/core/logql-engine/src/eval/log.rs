@@ -115,7 +115,7 @@ impl LogEvaluator {
     /// Processes the rows of `run` in the order of `selected`.
     fn push_run(&mut self, rows: &Rows, run: &SelectedRun<'_>, selected: &[u32]) -> Result<(), QueryError> {
         let Self { program, params, best, .. } = self;
-        let view = program.view(rows, run);
+        let base = program.base_labels(rows, run);
         best.begin_run();
         // The bound tightens as rows are added, so it is checked again for each chunk.
         const CHUNK: usize = 64;
@@ -124,7 +124,7 @@ impl LogEvaluator {
             let time_key = |timestamp: i64| directed(params.direction, timestamp);
             let mut eligible: smallvec::SmallVec<[u32; CHUNK]> = smallvec::SmallVec::from_slice(chunk);
             eligible.retain(|row| worst.is_none_or(|worst| time_key(rows.timestamps[*row as usize]) <= worst));
-            program.run(rows, &view, &eligible, |passed| best.add(rows, &run.labels, &passed))?;
+            program.run(rows, &base, &eligible, |passed| best.add(rows, &run.labels, &passed))?;
         }
         Ok(())
     }

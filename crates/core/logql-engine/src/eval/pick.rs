@@ -173,14 +173,14 @@ impl Picker {
         for run in runs(rows, &selection) {
             let shown = shown_stream(if is_near { &self.stages } else { &[] }, &run.labels);
             let stream = shown.hash64();
-            let view = self.program.view(rows, &run);
-            self.program.run(rows, &view, &run.selected, |passed| {
+            let base = self.program.base_labels(rows, &run);
+            self.program.run(rows, &base, &run.selected, |passed| {
                 let row = passed.row;
                 let arrival = if is_reversed { !rows.arrivals[row] } else { rows.arrivals[row] };
                 let position = LinePosition { stream, timestamp: rows.timestamps[row], arrival };
                 let rank = match &self.pick {
                     Pick::Ranked(ranking) => {
-                        let value = self.label.and_then(|label| passed.labels.get_text(passed.view, label));
+                        let value = self.label.and_then(|label| passed.labels.get_text(passed.base, label));
                         rank_of(&ranking.order, value.as_deref())
                     }
                     Pick::HashedFrom(first) => {
@@ -288,7 +288,7 @@ fn group_quota<G: Hash + Eq>(ranking: &Ranking) -> impl FnMut(G) -> bool + use<G
 
 fn group_hash(per: &[(NameId, u64)], passed: &Passed<'_>) -> u128 {
     let hash = |&(label, name_hash): &(NameId, u64)| {
-        label_hash(name_hash, passed.labels.get_text(passed.view, label).unwrap_or_default().as_bytes())
+        label_hash(name_hash, passed.labels.get_text(passed.base, label).unwrap_or_default().as_bytes())
     };
     per.iter().map(hash).fold(0, u128::wrapping_add)
 }

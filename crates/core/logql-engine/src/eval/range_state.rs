@@ -276,7 +276,7 @@ impl RangeState {
         !self.keeps_errors && rows.metadata.sparse().is_empty() && !keys.any(is_metadata)
     }
 
-    /// Adds rows of one stream without setting up a view of its labels, which costs more than a short run does.
+    /// Adds rows of one stream without setting up its base labels, which cost more than a short run does.
     fn push_stream(&mut self, rows: &Rows, labels: &Labels, selected: &[u32]) -> Result<(), QueryError> {
         let series = RunSeries::One(self.series_of_stream(labels)?);
         let grown = self.store.add_run(series, &rows.timestamps, selected, self.kind.of_rows(rows));
@@ -285,11 +285,11 @@ impl RangeState {
 
     /// Adds the rows of a run that need no row-by-row stages.
     fn push_plain(&mut self, rows: &Rows, run: &SelectedRun<'_>) -> Result<(), QueryError> {
-        let view = self.program.view(rows, run);
-        if view.sparse_names().any(|name| self.keying.keeps(name)) {
+        let base = self.program.base_labels(rows, run);
+        if base.sparse_names().any(|name| self.keying.keeps(name)) {
             return self.push_rows(rows, run, Samples::Each);
         }
-        let grouped_columns = view.metadata().iter().filter(|(name, _)| self.keying.keeps(*name));
+        let grouped_columns = base.metadata().iter().filter(|(name, _)| self.keying.keeps(*name));
         let grouped_columns: SmallVec<[_; 2]> = grouped_columns.take(2).collect();
         match *grouped_columns {
             [] => {
@@ -313,7 +313,7 @@ impl RangeState {
     fn plain_series(&mut self, labels: &Labels, metadata: Option<(NameId, &[u8])>) -> Result<u32, QueryError> {
         self.builder.clear();
         for (name, value) in labels.iter() {
-            // Creating the run's view interned all its names.
+            // Creating the run's base labels interned all its names.
             if self.program.names.find(name).is_some_and(|id| self.keying.keeps(id)) {
                 self.builder.push(name, value);
             }

@@ -1,7 +1,7 @@
 //! The shape of a line within a line, as in `| json | line_format "{{.log}}" | pattern "<_> <level> <_>"`.
 //!
 //! Storage cuts a long JSON string as it cuts text, so the value of `log` in a marked line is text with marks. That is
-//! a shape again, whose slots are those of the stored line. Its fixed text is unescaped already.
+//! a shape again, with the slots of the stored line. Its fixed text is unescaped already.
 
 use std::ops::RangeInclusive;
 

@@ -82,7 +82,7 @@ impl PairConditions {
         }
     }
 
-    /// Returns whether the values in this page meet the conditions. `keys` are those that the query reads, or `None`
+    /// Returns whether the values in this page meet the conditions. `keys` are the keys that the query reads, or `None`
     /// for all.
     pub(super) fn hold(&self, slots: &SlotBytes<'_>, keys: Option<&[String]>) -> bool {
         let fits = |&(slot, context): &(usize, SlotContext)| match context {

@@ -78,7 +78,7 @@ pub(super) enum TextParser {
 /// The parts of a line that a query reads, if it does not need the whole line.
 #[derive(Debug, Default)]
 pub struct FieldPlan {
-    /// The filters on stored lines, those on lines without their colours, and the tests of both, the exact ones first.
+    /// The filters on stored lines, the filters on lines without their colours, and the tests of both, the exact ones first.
     pub(super) line_filters: Vec<LineFilter>,
     pub(super) uncolored_filters: Vec<LineFilter>,
     pub(super) line_tests: Vec<LineTest>,
@@ -93,7 +93,7 @@ pub struct FieldPlan {
     pub(super) unpacks: bool,
     /// The parsers among them, by position.
     pub(super) parsers: BTreeMap<usize, Parser>,
-    /// Those that also see the text between the values of a shape, each with the line that it reads.
+    /// The parsers that also see the text between the values of a shape, each with the line that it reads.
     pub(super) text_parsers: Vec<(Input, TextParser)>,
     /// The labels that the query names.
     labels: BTreeMap<String, LabelUse>,

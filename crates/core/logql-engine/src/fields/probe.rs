@@ -386,7 +386,7 @@ fn probes_stored_lines(plan: &FieldPlan) -> bool {
 }
 
 impl CachedShape {
-    /// Returns the use that suits the values of one page. `logfmt_keys` are those of [`Probe`].
+    /// Returns the use that suits the values of one page. For `logfmt_keys`, see [`Probe`].
     fn in_page(&self, slots: &SlotBytes<'_>, logfmt_keys: Option<&[String]>) -> Option<Arc<Probed>> {
         match &self.exact {
             Some((conditions, probed)) if conditions.hold(slots, logfmt_keys) => Some(probed.clone()),
@@ -429,8 +429,8 @@ impl CompiledParser {
         let rows = rows.finish();
         let run = SelectedRun::new(&stream, &[0]);
         let Self { syntax, program } = self;
-        let view = program.view(&rows, &run);
-        let Ok(()) = program.run(&rows, &view, &[0], |passed| {
+        let base = program.base_labels(&rows, &run);
+        let Ok(()) = program.run(&rows, &base, &[0], |passed| {
             parsed.has_error |= *syntax == kind && passed.labels.error().is_some();
             for (name, value) in passed.labels.parsed_pairs() {
                 parsed.labels.push(UsedLabel {

@@ -36,7 +36,7 @@ pub(super) struct Reach(Vec<Matches>);
 /// The parts of a line that decide one test, or one of its alternatives.
 #[derive(Debug)]
 enum Matches {
-    /// Those that a match can reach from every one of its anchors.
+    /// The slots that a match can reach from every one of its anchors.
     Around(Vec<Anchor>),
     /// The occurrences of the literals of a `|>` pattern, and whether the gaps between them are empty.
     Literals(Vec<Vec<u8>>),

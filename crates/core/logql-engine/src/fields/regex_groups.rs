@@ -12,7 +12,7 @@ use super::{
     shape_regex::{self, ShapeRegex, Symbol, Undecided},
 };
 
-/// Limit on the work for one shape in one page. It is about that of matching a few hundred lines.
+/// Limit on the work for one shape in one page. It is about the work of matching a few hundred lines.
 const STEPS_MAX: usize = 1 << 16;
 
 /// The part of the lines that a group matches.

@@ -55,7 +55,7 @@ pub(super) fn of_parsers(plan: &FieldPlan) -> Option<WantedPaths> {
     Some(wanted)
 }
 
-/// Returns the paths in which the reader of fields may find those with these `names`.
+/// Returns the paths in which the reader of fields may find the fields with these `names`.
 pub(super) fn of_fields<'n>(names: impl IntoIterator<Item = &'n str>) -> WantedPaths {
     let mut wanted = WantedPaths::default();
     wanted.add(WRAPPER_KEY, Wanted::Wrapper(WRAPPER_KEY.to_owned()));

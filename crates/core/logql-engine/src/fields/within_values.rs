@@ -74,7 +74,7 @@ pub(super) fn logfmt_keys(plan: &FieldPlan) -> Option<Vec<String>> {
 }
 
 /// Returns the keys that the query reads in the JSON object at `path`, or `None` if it may read any. For a label, that is the
-/// letters and digits after those of the path, by which storage compares keys.
+/// letters and digits after the name of the path, by which storage compares keys.
 pub(super) fn members_read(plan: &FieldPlan, path: &[&str]) -> Option<Vec<String>> {
     let key = *path.last()?;
     let mut members = Vec::new();
@@ -97,7 +97,7 @@ pub(super) fn members_read(plan: &FieldPlan, path: &[&str]) -> Option<Vec<String
     (plan.sample != Sample::Length && !plan.parses_text()).then_some(members)
 }
 
-/// Returns the letters and digits that follow those of `path` in the used labels, or `None` if that tells nothing.
+/// Returns the letters and digits that follow the name of `path` in the used labels, or `None` if that tells nothing.
 fn labels_within(plan: &FieldPlan, path: &[&str]) -> Option<Vec<String>> {
     if path.iter().any(|key| key.contains('\\')) {
         return None;

@@ -111,15 +111,15 @@ fn any_query(random: &mut Random, labels: &BTreeSet<String>) -> String {
 
 #[test]
 fn generated_queries_of_wide_lines_agree_with_the_parsers() {
-    let (mut with_directory, mut with_copies, mut with_series) = (0, 0, 0);
+    let (mut with_index, mut with_extracted, mut with_series) = (0, 0, 0);
     let seeds = cases(64);
     for seed in 0..u64::from(seeds) {
         let mut random = Random::new(seed);
         let rows = batches(&wide::rows(&mut random, 150_000), &[]).remove(0);
         let stored = Stored::new(&rows, WriterOptions { fields: true, ..WriterOptions::default() });
         assert_eq!(verify(&stored.object).faults, [], "seed {seed}");
-        with_directory += u32::from(stored.place_of(Column::PATHS).is_some());
-        with_copies += u32::from(stored.place_of(Column::COPIES).is_some());
+        with_index += u32::from(stored.place_of(Column::PATHS).is_some());
+        with_extracted += u32::from(stored.place_of(Column::EXTRACTED).is_some());
         let mut labels = BTreeSet::new();
         for line in rows.lines.iter().step_by(10) {
             line_fields(line, &mut |field| _ = labels.insert(label_of(&[field.name])));
@@ -129,7 +129,7 @@ fn generated_queries_of_wide_lines_agree_with_the_parsers() {
             with_series += u32::from(answer.matches("labels").count() > 1);
         }
     }
-    assert!(with_directory > seeds / 3 && with_copies > seeds / 5, "{with_directory} {with_copies}");
+    assert!(with_index > seeds / 3 && with_extracted > seeds / 5, "{with_index} {with_extracted}");
     assert!(with_series > seeds * 10, "{with_series}");
 }
 
@@ -166,7 +166,7 @@ fn count_by(labels: &str, stages: &str) -> String {
     format!("sum by ({labels}) (count_over_time({{app=`a`}} {stages} | drop __error__, __error_details__ [2m]))")
 }
 
-/// Checks the answer of `query`, and that it comes from the stored directory and a small part of the page.
+/// Checks the answer of `query`, and that it comes from the stored path index and a small part of the page.
 #[track_caller]
 fn assert_reads_little(query: &str, rows: &Rows, stored: &Stored) {
     assert!(agreed(query, rows, stored, "").contains("labels"), "{query}");
@@ -176,7 +176,7 @@ fn assert_reads_little(query: &str, rows: &Rows, stored: &Stored) {
     stored.fetched_bytes.set(0);
     let found = stored.grouped(page, &stored.condition(&need.selector), &mut reader).unwrap();
     let (groups, bytes) = (&found.groups[0], stored.fetched_bytes.get());
-    assert!(found.has_used_directory, "{query}");
+    assert!(found.has_used_path_index, "{query}");
     assert!(bytes * 10 < page.bytes(), "{query}: {bytes} of {} bytes", page.bytes());
     assert!(groups.examples.len() <= 5 && groups.whole_rows == 0, "{query}: {} examples", groups.examples.len());
 }
@@ -205,6 +205,25 @@ fn a_key_at_any_depth_takes_few_bytes_and_few_examples() {
 }
 
 #[test]
+fn a_frequent_nested_key_whose_values_repeat_is_extracted_however_long_they_are() {
+    for (words, agents) in [(1, 200), (8, 200), (400, 20)] {
+        let rows = rows_of(500, |random| {
+            let mut of_agent = Random::new(random.below(agents));
+            let agent: String = (0..=words).map(|_| format!("{:08x} ", of_agent.below(1 << 32))).collect();
+            let others = members(random.below(300), 12, &mut Random::new(random.below(4))).join(",");
+            format!(r#"{{"req":{{"headers":{{{others},"user-agent":"{agent}"}}}}}}"#)
+        });
+        let stored = store(&rows);
+        let query = count_by("req_headers_user_agent", "| json");
+        agreed(&query, &rows, &stored, "");
+        let need = evaluator(&query).needs()[0].clone();
+        let mut reader = FieldQuery::new(need.fields.clone().unwrap()).unwrap();
+        let found = stored.grouped(&stored.pages_of(&need)[0], &stored.condition(&need.selector), &mut reader).unwrap();
+        assert!(found.has_used_path_index && found.groups[0].examples.len() == 1, "{words} words");
+    }
+}
+
+#[test]
 fn the_pairs_of_logfmt_in_many_shapes_have_paths_too() {
     let rows = rows_of(1500, |random| {
         let others = members(random.below(60), 16, random).join(" ").replace("\":", "=").replace("\"attr", "attr");
@@ -228,11 +247,11 @@ fn the_pairs_of_logfmt_in_many_shapes_have_paths_too() {
 }
 
 #[test]
-fn a_corrupt_directory_or_copy_changes_no_answer_and_loses_no_row() {
+fn a_corrupt_path_index_or_extracted_column_changes_no_answer_and_loses_no_row() {
     let rows = orders();
     let mut stored = store(&rows);
     let intact = stored.object.clone();
-    for (column, part) in [(Column::PATHS, "directory of paths"), (Column::COPIES, "copies of nested values")] {
+    for (column, part) in [(Column::PATHS, "directory of paths"), (Column::EXTRACTED, "copies of nested values")] {
         let place = stored.place_of(column).unwrap();
         for at in [place.start, place.start.midpoint(place.end), place.end - 1] {
             let mut bytes = intact.to_vec();

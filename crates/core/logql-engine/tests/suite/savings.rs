@@ -16,7 +16,7 @@ use crate::{
 const STREAMS: usize = 4;
 const ROWS: usize = 1200;
 
-/// Rows of several streams in one page with columns, in each format.
+/// Rows of several streams in one page with columns.
 struct Page {
     rows: Rows,
     stored: Stored,

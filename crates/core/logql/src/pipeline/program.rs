@@ -15,7 +15,7 @@ use crate::{
     error::QueryError,
     label_names,
     optimizations::Optimizations,
-    row::{LineBuffer, Names, RowLabels, StreamView},
+    row::{BaseLabels, LineBuffer, Names, RowLabels},
     stage::{
         self, LineFilterExec, Needed, RowContext, StageExec, Step, StepKind,
         arrays::{Spread, too_many_combinations},
@@ -65,7 +65,7 @@ pub struct Program {
 pub struct Passed<'a> {
     /// Index of the row in the batch.
     pub row: usize,
-    pub view: &'a StreamView<'a>,
+    pub base: &'a BaseLabels<'a>,
     pub line: &'a [u8],
     pub labels: &'a mut RowLabels,
     pub names: &'a mut Names,
@@ -238,16 +238,16 @@ impl Program {
         self.takes_examples = false;
     }
 
-    /// Returns the view of a run's stream labels and metadata.
-    pub fn view<'a>(&mut self, rows: &'a Rows, run: &'a SelectedRun<'_>) -> StreamView<'a> {
-        StreamView::new(&run.labels, run.stored, &rows.metadata, &run.selected, &mut self.names)
+    /// Returns a run's stream labels and metadata.
+    pub fn base_labels<'a>(&mut self, rows: &'a Rows, run: &'a SelectedRun<'_>) -> BaseLabels<'a> {
+        BaseLabels::new(&run.labels, run.stored, &rows.metadata, &run.selected, &mut self.names)
     }
 
     /// Runs the row-by-row stages over selected rows of one stream, which must have passed [`Self::filter_lines`].
     pub fn run<E>(
         &mut self,
         rows: &Rows,
-        view: &StreamView<'_>,
+        base: &BaseLabels<'_>,
         selection: &[u32],
         mut passed: impl FnMut(Passed<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
@@ -264,7 +264,7 @@ impl Program {
                 original,
                 timestamp: rows.timestamps[i],
                 now: self.now,
-                view,
+                base,
                 line: &mut self.line,
                 labels: &mut self.labels,
                 names: &mut self.names,
@@ -284,12 +284,12 @@ impl Program {
                 Some(stage) => self.tally.dropped[stage] += self.tally.weight(&[row]),
                 None if self.labels.has_arrays() => {
                     let (line, names) = (self.line.get(original), &mut self.names);
-                    let visit = |labels: &mut RowLabels| passed(Passed { row: i, view, line, labels, names });
+                    let visit = |labels: &mut RowLabels| passed(Passed { row: i, base, line, labels, names });
                     self.has_overflowed |= !self.spread.for_each(&mut self.labels, visit)?;
                 }
                 None => {
                     let line = self.line.get(original);
-                    passed(Passed { row: i, view, line, labels: &mut self.labels, names: &mut self.names })?;
+                    passed(Passed { row: i, base, line, labels: &mut self.labels, names: &mut self.names })?;
                 }
             }
         }

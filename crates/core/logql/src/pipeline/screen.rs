@@ -84,13 +84,13 @@ impl Screen {
     pub fn run(&mut self, rows: &Rows, selection: &[u32], mut found: impl FnMut(u32, usize)) {
         let Self { program, label, index, .. } = self;
         for run in runs(rows, selection) {
-            let view = program.view(rows, &run);
+            let base = program.base_labels(rows, &run);
             for &row in run.selected.iter() {
                 let mut found = |members: &[usize]| {
                     skald_job::spend(members.len());
                     members.iter().for_each(|&member| found(row, member));
                 };
-                let Ok(()) = program.run(rows, &view, &[row], |passed| {
+                let Ok(()) = program.run(rows, &base, &[row], |passed| {
                     index.look_at(&passed, *label, &mut found);
                     Ok::<(), Infallible>(())
                 });
@@ -136,11 +136,11 @@ impl Index {
         if row.labels.error().is_some() {
             found(&self.by_error);
         }
-        let value = row.labels.get(row.view, name).unwrap_or_default();
+        let value = row.labels.get(row.base, name).unwrap_or_default();
         self.by_value.get(value).into_iter().for_each(|members| found(members));
         self.search(value, found);
         if !self.by_number.is_empty()
-            && let Some(text) = row.labels.get_text(row.view, name)
+            && let Some(text) = row.labels.get_text(row.base, name)
         {
             match read_number(&text) {
                 Ok(number) => self.by_number.get(&clue::bits(number)).into_iter().for_each(|members| found(members)),

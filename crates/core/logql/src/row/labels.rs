@@ -7,7 +7,7 @@ use skald_job::Reservation;
 use skald_model::{Labels, LabelsBuilder};
 use smallvec::SmallVec;
 
-use super::{ERROR, ERROR_DETAILS, NameId, Names, Nesting, names::is_error, parsed::ParsedLabels, view::StreamView};
+use super::{ERROR, ERROR_DETAILS, NameId, Names, Nesting, base::BaseLabels, names::is_error, parsed::ParsedLabels};
 
 /// Copies of a row's values that may exist before they are charged to the query: the arena, two keys and a label set.
 const COPIES: usize = 4;
@@ -109,7 +109,7 @@ impl RowLabels {
 
     /// Returns the value of a label of any category.
     #[inline]
-    pub fn get<'s>(&'s self, view: &StreamView<'s>, name: NameId) -> Option<&'s [u8]> {
+    pub fn get<'s>(&'s self, base: &BaseLabels<'s>, name: NameId) -> Option<&'s [u8]> {
         if name == ERROR {
             return self.error.map(str::as_bytes);
         }
@@ -119,27 +119,27 @@ impl RowLabels {
         if let Some(value) = self.parsed_value(name) {
             return Some(value.as_bytes());
         }
-        if !view.may_have(name) || self.deleted.contains(&name) {
+        if !base.may_have(name) || self.deleted.contains(&name) {
             return None;
         }
-        view.metadata_value(name, self.row).or_else(|| view.stream_value(name).map(str::as_bytes))
+        base.metadata_value(name, self.row).or_else(|| base.stream_value(name).map(str::as_bytes))
     }
 
     /// Returns whether the row has the label. `name` must not be an error label.
     #[inline]
-    pub(crate) fn has(&self, view: &StreamView<'_>, name: NameId) -> bool {
-        (view.may_have(name) || !self.parsed.is_empty()) && self.get(view, name).is_some()
+    pub(crate) fn has(&self, base: &BaseLabels<'_>, name: NameId) -> bool {
+        (base.may_have(name) || !self.parsed.is_empty()) && self.get(base, name).is_some()
     }
 
     /// Returns the value of a label as text.
     #[inline]
-    pub fn get_text<'s>(&'s self, view: &StreamView<'s>, name: NameId) -> Option<Cow<'s, str>> {
+    pub fn get_text<'s>(&'s self, base: &BaseLabels<'s>, name: NameId) -> Option<Cow<'s, str>> {
         if !is_error(name)
             && let Some(text) = self.parsed_value(name)
         {
             return Some(Cow::Borrowed(text));
         }
-        self.get(view, name).map(text)
+        self.get(base, name).map(text)
     }
 
     #[inline]
@@ -179,10 +179,10 @@ impl RowLabels {
     ///
     /// The name is taken by visible metadata, and by a label of the stored stream, even one that has since been dropped
     /// or replaced.
-    pub(crate) fn parsed_name(&self, view: &StreamView<'_>, names: &mut Names, name: NameId) -> NameId {
-        let is_taken = view.may_have(name)
-            && (view.stream_value(name).is_some()
-                || (view.metadata_value(name, self.row).is_some() && !self.deleted.contains(&name)));
+    pub(crate) fn parsed_name(&self, base: &BaseLabels<'_>, names: &mut Names, name: NameId) -> NameId {
+        let is_taken = base.may_have(name)
+            && (base.stream_value(name).is_some()
+                || (base.metadata_value(name, self.row).is_some() && !self.deleted.contains(&name)));
         names.visible(name, is_taken)
     }
 
@@ -259,15 +259,15 @@ impl RowLabels {
     }
 
     /// Removes every label for which `keep` returns false. Error labels are always kept.
-    pub(crate) fn retain(&mut self, view: &StreamView<'_>, mut keep: impl FnMut(NameId, &[u8]) -> bool) {
+    pub(crate) fn retain(&mut self, base: &BaseLabels<'_>, mut keep: impl FnMut(NameId, &[u8]) -> bool) {
         let Self { parsed, arena, deleted, row, .. } = self;
         parsed.retain(|(name, range)| keep(*name, &arena.as_bytes()[range.start as usize..range.end as usize]));
-        for (name, value) in &view.stream {
+        for (name, value) in &base.stream {
             if !deleted.contains(name) && !keep(*name, value.as_bytes()) {
                 deleted.push(*name);
             }
         }
-        for (name, column) in &view.metadata {
+        for (name, column) in &base.metadata {
             if let Some(value) = column.get(*row)
                 && !deleted.contains(name)
                 && !keep(*name, value)
@@ -275,7 +275,7 @@ impl RowLabels {
                 deleted.push(*name);
             }
         }
-        for (name, value) in view.sparse_pairs(*row) {
+        for (name, value) in base.sparse_pairs(*row) {
             if !deleted.contains(&name) && !keep(name, value) {
                 deleted.push(name);
             }
@@ -283,21 +283,21 @@ impl RowLabels {
     }
 
     /// Returns the stream labels that are neither deleted nor hidden by a parsed label.
-    pub fn stream_pairs<'s>(&'s self, view: &'s StreamView<'_>) -> impl Iterator<Item = (NameId, &'s str)> {
-        view.stream.iter().copied().filter(|(name, _)| !self.deleted.contains(name) && !self.has_parsed(*name))
+    pub fn stream_pairs<'s>(&'s self, base: &'s BaseLabels<'_>) -> impl Iterator<Item = (NameId, &'s str)> {
+        base.stream.iter().copied().filter(|(name, _)| !self.deleted.contains(name) && !self.has_parsed(*name))
     }
 
     /// Returns the visible metadata.
-    pub fn metadata_pairs<'s>(&'s self, view: &'s StreamView<'_>) -> impl Iterator<Item = (NameId, &'s [u8])> {
+    pub fn metadata_pairs<'s>(&'s self, base: &'s BaseLabels<'_>) -> impl Iterator<Item = (NameId, &'s [u8])> {
         let visible = |name: NameId| !self.deleted.contains(&name) && !self.has_parsed(name);
-        self.stored_metadata(view).filter(move |(name, _)| visible(*name))
+        self.stored_metadata(base).filter(move |(name, _)| visible(*name))
     }
 
     /// Returns all metadata, even if a stage has removed or hidden it.
-    pub(crate) fn stored_metadata<'s>(&self, view: &'s StreamView<'s>) -> impl Iterator<Item = (NameId, &'s [u8])> {
+    pub(crate) fn stored_metadata<'s>(&self, base: &'s BaseLabels<'s>) -> impl Iterator<Item = (NameId, &'s [u8])> {
         let row = self.row;
-        let columns = view.metadata.iter().filter_map(move |(name, column)| Some((*name, column.get(row)?)));
-        columns.chain(view.sparse_pairs(row))
+        let columns = base.metadata.iter().filter_map(move |(name, column)| Some((*name, column.get(row)?)));
+        columns.chain(base.sparse_pairs(row))
     }
 
     /// Returns the parsed labels, including the error labels.
@@ -332,12 +332,12 @@ impl RowLabels {
     }
 
     /// Appends a key to `out`. Two rows have equal keys only if their visible labels, ignoring `without`, are equal.
-    pub fn identity(&self, view: &StreamView<'_>, without: &[NameId], out: &mut Vec<u8>) {
-        out.extend_from_slice(&view.labels.hash64().to_le_bytes());
+    pub fn identity(&self, base: &BaseLabels<'_>, without: &[NameId], out: &mut Vec<u8>) {
+        out.extend_from_slice(&base.labels.hash64().to_le_bytes());
         out.extend_from_slice(&(self.deleted.len() as u32).to_le_bytes());
         self.deleted.iter().for_each(|name| out.extend_from_slice(&name.0.to_le_bytes()));
         let parsed = self.parsed_pairs().map(|(name, value)| (name, value.as_bytes()));
-        for (name, value) in self.metadata_pairs(view).chain(parsed).filter(|(name, _)| !without.contains(name)) {
+        for (name, value) in self.metadata_pairs(base).chain(parsed).filter(|(name, _)| !without.contains(name)) {
             out.extend_from_slice(&name.0.to_le_bytes());
             out.extend_from_slice(&(value.len() as u32).to_le_bytes());
             out.extend_from_slice(value);
@@ -345,12 +345,12 @@ impl RowLabels {
     }
 
     /// Builds one label set from all visible labels except `without`. Labels with empty values are omitted.
-    pub fn build(&self, view: &StreamView<'_>, names: &Names, out: &mut LabelsBuilder, without: &[NameId]) -> Labels {
+    pub fn build(&self, base: &BaseLabels<'_>, names: &Names, out: &mut LabelsBuilder, without: &[NameId]) -> Labels {
         out.clear();
-        for (name, value) in self.stream_pairs(view).filter(|(n, _)| !without.contains(n)) {
+        for (name, value) in self.stream_pairs(base).filter(|(n, _)| !without.contains(n)) {
             out.push(names.text(name), value);
         }
-        for (name, value) in self.metadata_pairs(view).filter(|(n, _)| !without.contains(n)) {
+        for (name, value) in self.metadata_pairs(base).filter(|(n, _)| !without.contains(n)) {
             out.push(names.text(name), &text(value));
         }
         for (name, value) in self.parsed_pairs().filter(|(n, _)| !without.contains(n)) {

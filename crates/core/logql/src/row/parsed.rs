@@ -4,7 +4,7 @@ use std::ops::{Deref, Range};
 
 use smallvec::SmallVec;
 
-use super::{names::NameId, view::bit};
+use super::{base::bit, names::NameId};
 
 /// Number of labels that are searched one by one. Later ones are indexed.
 const UNINDEXED: usize = 32;

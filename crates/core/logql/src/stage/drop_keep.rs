@@ -43,7 +43,7 @@ impl Drop {
 
     pub(super) fn run(&self, row: &mut RowContext<'_>) {
         for (name, matcher) in &self.0.0 {
-            let value = row.labels.get(row.view, *name);
+            let value = row.labels.get(row.base, *name);
             if !value.is_some_and(|value| Items::holds(matcher.as_ref(), value)) {
                 continue;
             }
@@ -70,6 +70,6 @@ impl Keep {
             skald_job::spend(self.0.0.len());
             self.0.0.iter().any(|(listed, matcher)| *listed == name && Items::holds(matcher.as_ref(), value))
         };
-        row.labels.retain(row.view, kept);
+        row.labels.retain(row.base, kept);
     }
 }

@@ -23,7 +23,7 @@ impl Fields {
 
     /// Sets each label to the first value of its field that is not empty.
     pub(super) fn run(&self, row: &mut RowContext<'_>) {
-        let RowContext { labels, names, view, .. } = row;
+        let RowContext { labels, names, base, .. } = row;
         line_fields(row.line.get(row.original), &mut |field| {
             if field.value.is_empty() {
                 return;
@@ -33,7 +33,7 @@ impl Fields {
                 Needed::All => names.key(field.name.as_bytes()),
                 Needed::Some { .. } => names.find(&field_names::label(field.name)),
             };
-            let name = name.map(|name| labels.parsed_name(view, names, name));
+            let name = name.map(|name| labels.parsed_name(base, names, name));
             if let Some(name) = name.filter(|&name| self.needed.contains(name) && !labels.has_parsed(name)) {
                 labels.add_parsed(name, field.value);
             }
@@ -84,7 +84,7 @@ impl Bindings {
 
     /// Sets each label to the first value of its field that is not empty. Labels and metadata come before the line.
     pub(super) fn run(&mut self, row: &mut RowContext<'_>) {
-        let RowContext { labels, names, view, .. } = row;
+        let RowContext { labels, names, base, .. } = row;
         let mut reservation = skald_job::Reservation::default();
         let mut bytes = 0;
         let mut take = |binding: &mut Binding, value: &[u8]| {
@@ -94,7 +94,7 @@ impl Bindings {
             binding.value = value.to_vec();
         };
         for binding in &mut self.0 {
-            let mut values = binding.from_labels.iter().filter_map(|&label| labels.get_text(view, label));
+            let mut values = binding.from_labels.iter().filter_map(|&label| labels.get_text(base, label));
             let value = values.find(|value| !value.is_empty());
             take(binding, value.unwrap_or_default().as_bytes());
         }
@@ -110,7 +110,7 @@ impl Bindings {
         }
         for binding in self.0.iter_mut().filter(|binding| !binding.value.is_empty()) {
             skald_job::spend(labels.parsed_len());
-            let label = labels.parsed_name(view, names, binding.label);
+            let label = labels.parsed_name(base, names, binding.label);
             labels.set_parsed(label, &std::mem::take(&mut binding.value));
         }
     }

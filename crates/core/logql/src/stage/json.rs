@@ -31,7 +31,7 @@ impl Json {
 
     pub(super) fn run(&mut self, row: &mut RowContext<'_>) {
         let line = row.line.get(row.original);
-        let mut sink = Sink::new(line, row.labels, row.names, row.view, &self.needed, &mut self.keys, row.scratch);
+        let mut sink = Sink::new(line, row.labels, row.names, row.base, &self.needed, &mut self.keys, row.scratch);
         if sink.done() {
             return;
         }

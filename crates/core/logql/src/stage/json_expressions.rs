@@ -54,7 +54,7 @@ impl Expressions {
             }
             if found != Some(Ok(())) {
                 // Without a value, the label is still created, empty unless it already has a value.
-                let value = row.labels.get(row.view, *name);
+                let value = row.labels.get(row.base, *name);
                 let is_empty_array = nesting.is_some() && found.is_none();
                 if is_empty_array && value.is_none_or(<[u8]>::is_empty) {
                     row.labels.set_empty_array(*name);
@@ -63,7 +63,7 @@ impl Expressions {
                 }
                 continue;
             }
-            let name = row.labels.parsed_name(row.view, row.names, *name);
+            let name = row.labels.parsed_name(row.base, row.names, *name);
             row.labels.set_parsed(name, row.scratch);
             if let Some(nesting) = nesting {
                 row.labels.mark_array(name, nesting);

@@ -9,7 +9,7 @@ use super::{arrays::elements, text_test::TextTest};
 use crate::{
     ip::IpMatcher,
     matcher::{MatchOp, Matcher},
-    row::{NameId, Names, RowLabels, StreamView},
+    row::{BaseLabels, NameId, Names, RowLabels},
     syntax::ast::{Comparison, LabelFilter},
 };
 
@@ -78,33 +78,33 @@ impl LabelFilterExec {
     }
 
     /// Returns whether the row passes. May mark the row with an error.
-    pub(crate) fn matches(&self, view: &StreamView<'_>, labels: &mut RowLabels) -> bool {
+    pub(crate) fn matches(&self, base: &BaseLabels<'_>, labels: &mut RowLabels) -> bool {
         if labels.has_arrays()
-            && let Some(passes) = self.matches_elements(view, labels)
+            && let Some(passes) = self.matches_elements(base, labels)
         {
             return passes;
         }
         match self {
             Self::Text { name, test, negative } => {
-                test.matches(labels.get(view, *name).unwrap_or_default()) != *negative
+                test.matches(labels.get(base, *name).unwrap_or_default()) != *negative
             }
-            Self::Number(name, comparison) => quantity(view, labels, *name, comparison, read_number),
-            Self::Duration(name, comparison) => quantity(view, labels, *name, comparison, duration::read_go),
-            Self::Bytes(name, comparison) => quantity(view, labels, *name, comparison, bytes::read),
+            Self::Number(name, comparison) => quantity(base, labels, *name, comparison, read_number),
+            Self::Duration(name, comparison) => quantity(base, labels, *name, comparison, duration::read_go),
+            Self::Bytes(name, comparison) => quantity(base, labels, *name, comparison, bytes::read),
             Self::Ip { name, negative, matcher } => {
                 if labels.error().is_some() {
                     return true;
                 }
-                labels.get(view, *name).is_some_and(|value| matcher.finds(value) != *negative)
+                labels.get(base, *name).is_some_and(|value| matcher.finds(value) != *negative)
             }
             // `and` does not short-circuit, so that an error on either side marks the row.
-            Self::All(filters) => filters.iter().filter(|filter| !filter.matches(view, labels)).count() == 0,
-            Self::Any(filters) => filters.iter().any(|filter| filter.matches(view, labels)),
+            Self::All(filters) => filters.iter().filter(|filter| !filter.matches(base, labels)).count() == 0,
+            Self::Any(filters) => filters.iter().any(|filter| filter.matches(base, labels)),
         }
     }
 
     /// Like [`Self::matches`], if the filter is one comparison with a label that has the elements of an array.
-    fn matches_elements(&self, view: &StreamView<'_>, labels: &mut RowLabels) -> Option<bool> {
+    fn matches_elements(&self, base: &BaseLabels<'_>, labels: &mut RowLabels) -> Option<bool> {
         let name = match self {
             Self::Ip { .. } if labels.error().is_some() => return None,
             Self::Text { name, .. } | Self::Ip { name, .. } => *name,
@@ -112,7 +112,7 @@ impl LabelFilterExec {
             Self::All(_) | Self::Any(_) => return None,
         };
         labels.array(name)?;
-        let array = labels.get(view, name)?;
+        let array = labels.get(base, name)?;
         if array.is_empty() {
             // An empty array has no quantity. For the other tests it is the empty value.
             return matches!(self, Self::Number(..) | Self::Duration(..) | Self::Bytes(..)).then_some(false);
@@ -145,13 +145,13 @@ pub(crate) fn read_number(text: &str) -> Result<f64, String> {
 }
 
 fn quantity<T: PartialOrd>(
-    view: &StreamView<'_>,
+    base: &BaseLabels<'_>,
     labels: &mut RowLabels,
     name: NameId,
     comparison: &Comparison<T>,
     read: impl Fn(&str) -> Result<T, String>,
 ) -> bool {
-    let Some(text) = labels.get_text(view, name) else { return false };
+    let Some(text) = labels.get_text(base, name) else { return false };
     skald_job::spend(text.len());
     match read(&text) {
         Ok(value) => comparison.op.holds(&value, &comparison.value),

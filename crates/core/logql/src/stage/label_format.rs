@@ -62,7 +62,7 @@ impl LabelFormats {
             match source {
                 NewValue::Label(source) => {
                     row.scratch.clear();
-                    let Some(value) = row.labels.get(row.view, *source) else { continue };
+                    let Some(value) = row.labels.get(row.base, *source) else { continue };
                     row.scratch.extend_from_slice(value);
                     let nesting = row.labels.array(*source).cloned();
                     row.labels.overwrite(*label, row.scratch);

@@ -63,7 +63,7 @@ impl Logfmt {
         if !self.strict && !self.keep_empty && memchr::memchr(b'=', line).is_none() {
             return;
         }
-        let mut sink = Sink::new(line, row.labels, row.names, row.view, &self.needed, &mut self.keys, row.scratch);
+        let mut sink = Sink::new(line, row.labels, row.names, row.base, &self.needed, &mut self.keys, row.scratch);
         let mut pairs = Pairs { line, at: 0 };
         while !sink.done() {
             pairs.skip_blanks();
@@ -118,7 +118,7 @@ impl Logfmt {
                     {
                         row.scratch.clear();
                         value.write(row.scratch);
-                        let name = row.labels.parsed_name(row.view, row.names, *name);
+                        let name = row.labels.parsed_name(row.base, row.names, *name);
                         row.labels.set_parsed(name, row.scratch);
                         *found = true;
                     }
@@ -134,7 +134,7 @@ impl Logfmt {
         for (_, name) in
             self.extractions.iter().zip(found).filter(|(_, found)| !found).map(|(extraction, _)| extraction)
         {
-            let taken = row.labels.parsed_name(row.view, row.names, *name) != *name;
+            let taken = row.labels.parsed_name(row.base, row.names, *name) != *name;
             if !taken && !row.labels.has_parsed(*name) {
                 row.labels.set_parsed(*name, b"");
             }

@@ -86,7 +86,7 @@ impl Pattern {
                         _ => (rest, None),
                     };
                     if let Some(name) = name {
-                        let name = row.labels.parsed_name(row.view, row.names, *name);
+                        let name = row.labels.parsed_name(row.base, row.names, *name);
                         if self.needed.contains(name) && !row.labels.has_parsed(name) {
                             match line.get(value) {
                                 Some(value) => row.labels.add_text(name, value),

@@ -30,10 +30,10 @@ impl Regexp {
         if self.groups.is_empty() {
             return;
         }
-        let line = self.regex.view(row.line.get(row.original));
+        let line = self.regex.haystack(row.line.get(row.original));
         let Some(captures) = self.regex.captures(&line) else { return };
         for &(group, name) in &self.groups {
-            let name = row.labels.parsed_name(row.view, row.names, name);
+            let name = row.labels.parsed_name(row.base, row.names, name);
             if self.needed.contains(name) && !row.labels.has_parsed(name) {
                 row.labels.add_parsed(name, &line[captures.range(group)]);
             }

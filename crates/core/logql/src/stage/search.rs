@@ -18,10 +18,10 @@
 //! 3. [`crate::stage::search::condition`]: `of_filters()` gives the literals by which pages are skipped.
 //! 4. `crates/core/logql-engine/src/fields/locate.rs`: `locate()` finds the reader's fields in a shape, or says that its lines may hide
 //!    some.
-//! 5. `crates/core/segment/src/read/search.rs`: `findings()` looks at labels, then at metadata, and leaves only the
+//! 5. `crates/core/segment/src/execute/search_tree.rs`: `findings()` looks at labels, then at metadata, and leaves only the
 //!    open rows to their lines.
-//! 6. `crates/core/segment/src/columns/read/terms.rs`: `find_field()` reads the columns of a field, and
-//!    `find_in_lines()` restores only the lines that these do not decide.
+//! 6. `crates/core/segment/src/execute/terms.rs`: `run()` reads the columns of a field, and
+//!    restores only the lines that these do not decide.
 
 mod condition;
 mod list;
@@ -63,12 +63,12 @@ impl SearchExec {
 
     /// Returns whether the row passes. Changes that other stages have made to it do not count.
     pub(super) fn matches(&mut self, row: &mut RowContext<'_>) -> bool {
-        if self.stream.as_ref() != Some(row.view.labels) {
-            self.enter(row.view.labels);
+        if self.stream.as_ref() != Some(row.base.labels) {
+            self.enter(row.base.labels);
         }
         self.terms.tree.passes(&mut |number| {
             let (term, mut found) = (&self.terms.list[number], self.in_stream[number]);
-            for (name, value) in row.labels.stored_metadata(row.view) {
+            for (name, value) in row.labels.stored_metadata(row.base) {
                 found |= term.in_pair(row.names.text(name), value, &mut self.buffers);
             }
             term.passes(row.original, found, &mut self.buffers)

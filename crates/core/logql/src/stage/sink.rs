@@ -8,14 +8,14 @@ use super::{
 };
 use crate::{
     label_names,
-    row::{NameId, Names, RowLabels, StreamView},
+    row::{BaseLabels, NameId, Names, RowLabels},
 };
 
 /// Receives the labels that one parser finds in one line.
 pub(super) struct Sink<'a> {
     pub(super) labels: &'a mut RowLabels,
     pub(super) names: &'a mut Names,
-    view: &'a StreamView<'a>,
+    base: &'a BaseLabels<'a>,
     needed: &'a Needed,
     keys: &'a mut Keys,
     scratch: &'a mut Vec<u8>,
@@ -29,7 +29,7 @@ impl<'a> Sink<'a> {
         line: &'a [u8],
         labels: &'a mut RowLabels,
         names: &'a mut Names,
-        view: &'a StreamView<'a>,
+        base: &'a BaseLabels<'a>,
         needed: &'a Needed,
         keys: &'a mut Keys,
         scratch: &'a mut Vec<u8>,
@@ -42,14 +42,14 @@ impl<'a> Sink<'a> {
                 needed_labels
                     .iter()
                     .filter(|&&name| {
-                        !labels.has(view, name)
+                        !labels.has(base, name)
                             || label_names::original(names.text(name)).is_some() && !labels.has_parsed(name)
                     })
                     .count()
             }
             Needed::Some { errors: true, .. } | Needed::All => usize::MAX,
         };
-        Self { labels, names, view, needed, keys, scratch, line: LineText::new(line, needed), missing }
+        Self { labels, names, base, needed, keys, scratch, line: LineText::new(line, needed), missing }
     }
 
     /// Returns whether all needed labels have been found.
@@ -82,7 +82,7 @@ impl<'a> Sink<'a> {
     /// Returns the final name for a label, or `None` if that name is not needed or was already parsed.
     #[inline]
     pub(super) fn accept(&mut self, label: Option<NameId>) -> Option<NameId> {
-        let name = self.labels.parsed_name(self.view, self.names, label?);
+        let name = self.labels.parsed_name(self.base, self.names, label?);
         (self.needed.contains(name) && !self.labels.has_parsed(name)).then_some(name)
     }
 

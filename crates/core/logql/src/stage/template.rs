@@ -31,7 +31,7 @@ pub(super) fn fail(row: &mut RowContext<'_>, details: String) {
 impl Row for RowContext<'_> {
     #[inline]
     fn label(&self, id: LabelId) -> Cow<'_, str> {
-        self.labels.get_text(self.view, NameId(id.0)).unwrap_or_default()
+        self.labels.get_text(self.base, NameId(id.0)).unwrap_or_default()
     }
 
     fn label_named(&self, name: &str) -> String {
@@ -40,8 +40,8 @@ impl Row for RowContext<'_> {
 
     fn all_labels(&self) -> BTreeMap<String, String> {
         let name = |id: NameId| self.names.text(id).to_string();
-        let stream = self.labels.stream_pairs(self.view).map(|(id, value)| (name(id), value.to_owned()));
-        let metadata = self.labels.metadata_pairs(self.view).map(|(id, value)| (name(id), text(value).into_owned()));
+        let stream = self.labels.stream_pairs(self.base).map(|(id, value)| (name(id), value.to_owned()));
+        let metadata = self.labels.metadata_pairs(self.base).map(|(id, value)| (name(id), text(value).into_owned()));
         let parsed = self.labels.parsed_pairs().map(|(id, value)| (name(id), value.to_owned()));
         stream.chain(metadata).chain(parsed).collect()
     }

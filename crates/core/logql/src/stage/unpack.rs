@@ -38,13 +38,13 @@ pub(super) fn run(row: &mut RowContext<'_>) {
     }
     let labels = &mut *row.labels;
     let names = &mut *row.names;
-    let view = row.view;
+    let base = row.base;
     let mut text = Vec::new();
     let _ = strings(line, |key, value| {
         if key != ENTRY.as_bytes()
             && let Some(name) = names.key(key)
         {
-            let name = labels.parsed_name(view, names, name);
+            let name = labels.parsed_name(base, names, name);
             if !labels.has_parsed(name) {
                 text.clear();
                 let result = unescape(value, &mut text);

@@ -4,7 +4,7 @@ use skald_go_compat::{bytes, duration};
 
 use super::{LabelFilterExec, label_filter::read_number};
 use crate::{
-    row::{NameId, Names, RowLabels, StreamView},
+    row::{BaseLabels, NameId, Names, RowLabels},
     syntax::ast::{Conversion, Unwrap},
 };
 
@@ -34,13 +34,13 @@ impl UnwrapExec {
 
     /// Returns the row's value, or `None` if it has none or a filter drops the row. A value that cannot be converted is
     /// 0 and marks the row with an error.
-    pub fn value(&self, view: &StreamView<'_>, labels: &mut RowLabels) -> Option<f64> {
-        let text = labels.get_text(view, self.label).filter(|text| !text.is_empty())?;
+    pub fn value(&self, base: &BaseLabels<'_>, labels: &mut RowLabels) -> Option<f64> {
+        let text = labels.get_text(base, self.label).filter(|text| !text.is_empty())?;
         let value = convert(self.conversion, &text).unwrap_or_else(|details| {
             labels.replace_error(ERROR_VALUE, details);
             0.0
         });
-        self.filters.iter().all(|filter| filter.matches(view, labels)).then_some(value)
+        self.filters.iter().all(|filter| filter.matches(base, labels)).then_some(value)
     }
 }
 

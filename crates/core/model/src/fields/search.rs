@@ -107,7 +107,7 @@ pub struct TermProfile {
     pub text: Arc<str>,
     /// The conditions for any lines.
     pub conditions: TermConditions,
-    /// Those for lines without escapes that [hide plain characters](crate::escapes::may_hide_plain).
+    /// The conditions for lines without escapes that [hide plain characters](crate::escapes::may_hide_plain).
     pub verbatim_conditions: TermConditions,
     /// The paths that may have its field, if it tests one.
     pub wanted: Option<WantedPaths>,
@@ -160,7 +160,7 @@ pub enum Shown {
     Nothing,
     /// The only one is the value of this slot: see [`Searcher::in_value`].
     Slot(usize),
-    /// They are those of an excerpt, whose slots are compared: see [`Searcher::in_excerpt`].
+    /// The values are in an excerpt, whose slots are compared: see [`Searcher::in_excerpt`].
     Excerpt(Arc<ShapeUse>),
 }
 

@@ -2,15 +2,18 @@
 //!
 //! A short description is the page's head, in the index. A long one is a payload, which readers fetch first.
 
-use std::{
-    fmt::Debug,
-    sync::{Arc, OnceLock},
-};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use skald_model::{SegmentFormat, varint::Reader};
 
-use super::{fields_block::PageFields, offsets::SharedOffsets, path_tree::DerivedDirectory, shapes::SectionShapes};
+use super::{
+    cache::{PageCache, Part},
+    fields_block::PageFields,
+    offsets::SharedOffsets,
+    path_tree::DerivedPathIndex,
+    shapes::SectionShapes,
+};
 use crate::{
     encoding::{codec, format::EXPANDED_BYTES_MAX},
     error::Fault,
@@ -22,7 +25,7 @@ const MALFORMED: Fault = Fault::Malformed("description of a page");
 pub(crate) const IN_HEAD: u8 = 0;
 pub(crate) const IN_PAYLOAD: u8 = 1;
 
-/// A description up to this size is always in the head, and a query derives its directory of paths in little time.
+/// A description up to this size is always in the head, and a query derives its path index in little time.
 pub(crate) const SHORT_BYTES_MAX: usize = 8 << 10;
 
 /// Flag of a description: some rows are whole lines.
@@ -32,23 +35,13 @@ pub(crate) const HAS_SKETCHES: u8 = 2;
 
 /// A description whose shapes are decoded.
 #[derive(Debug)]
-pub struct PageDescription {
+pub(crate) struct PageDescription {
     flags: u8,
     shapes: SectionShapes,
     /// The heads of the codes and the columns.
     columns: Bytes,
     offsets: SharedOffsets,
-    paths: OnceLock<DerivedDirectory>,
-}
-
-/// Keeps the descriptions of one section's pages for later queries. Decoding one can cost more than the columns that a
-/// query reads.
-pub trait DescriptionCache: Debug + Send + Sync {
-    /// Returns the description of the page with this number, if it is still there.
-    fn get(&self, page: u32) -> Option<Arc<PageDescription>>;
-
-    /// Offers a description that was just decoded.
-    fn insert(&self, page: u32, description: &Arc<PageDescription>);
+    paths: OnceLock<DerivedPathIndex>,
 }
 
 impl PageDescription {
@@ -63,8 +56,8 @@ impl PageDescription {
     }
 
     /// Returns its memory, with all that readers may add to it.
-    pub fn heap_bytes(&self) -> usize {
-        self.shapes.heap_bytes() + self.shapes.slots() * DerivedDirectory::SLOT_BYTES + self.columns.len()
+    fn heap_bytes(&self) -> usize {
+        self.shapes.heap_bytes() + self.shapes.slots() * DerivedPathIndex::SLOT_BYTES + self.columns.len()
     }
 
     pub(crate) fn page(&self) -> PageFields<'_> {
@@ -85,8 +78,7 @@ pub(crate) struct PlannedShapes {
     head: Bytes,
     offsets: SharedOffsets,
     decoded: OnceLock<Arc<PageDescription>>,
-    /// A cache, and the number of the page in it.
-    pub(crate) cache: Option<(Arc<dyn DescriptionCache>, u32)>,
+    pub(crate) cache: PageCache,
 }
 
 /// The place of a description that is not in the head.
@@ -103,7 +95,7 @@ impl PlannedShapes {
             head: head.clone(),
             offsets: offsets.clone(),
             decoded: OnceLock::new(),
-            cache: None,
+            cache: PageCache::default(),
         })
     }
 
@@ -141,10 +133,7 @@ impl PlannedShapes {
 
     /// Returns the description if it is decoded already, here or in the cache.
     pub(crate) fn known(&self) -> Option<&PageDescription> {
-        let cached = || {
-            let (cache, page) = self.cache.as_ref()?;
-            cache.get(*page).map(|cached| self.decoded.get_or_init(|| cached))
-        };
+        let cached = || self.cache.get(Part::Description).map(|cached| self.decoded.get_or_init(|| cached));
         self.decoded.get().or_else(cached).map(|description| &**description)
     }
 
@@ -157,7 +146,7 @@ impl PlannedShapes {
             None => self.in_head(),
         };
         let description = Arc::new(description.ok_or(MALFORMED)?);
-        self.cache.iter().for_each(|(cache, page)| cache.insert(*page, &description));
+        self.cache.insert(Part::Description, &description, description.heap_bytes());
         Ok(self.decoded.get_or_init(|| description))
     }
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use skald_model::{SegmentFormat, varint::Reader};
 
-use super::{offsets::HeadOffsets, path_tree::DerivedDirectory, shapes::SectionShapes};
+use super::{offsets::HeadOffsets, path_tree::DerivedPathIndex, shapes::SectionShapes};
 
 /// Memory of a [`Head`] apart from its bytes, with the offsets of a typical number of columns.
 const HEAD_OVERHEAD_BYTES: usize = size_of::<Bytes>() + HeadOffsets::heap_bytes(24);
@@ -19,7 +19,7 @@ struct Head {
 
 /// Shapes and page heads of a section. Pages share the shapes, so each is decoded once.
 #[derive(Clone, Debug)]
-pub(crate) struct FieldsDirectory {
+pub(crate) struct FieldsBlock {
     shapes: Arc<SectionShapes>,
     /// One head per columnar page, in page order.
     heads: Vec<Arc<Head>>,
@@ -35,12 +35,12 @@ pub(crate) struct PlannedFields {
 /// The shapes and the heads that describe a columnar page.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PageFields<'a> {
-    /// The shapes of the section, or in format 2 those of the page.
+    /// The shapes of the section, or in format 2 the shapes of the page.
     pub(crate) shapes: &'a SectionShapes,
     pub(crate) head: &'a [u8],
     pub(crate) offsets: Option<&'a OnceLock<HeadOffsets>>,
-    /// The place for the directory that the shapes give, if it outlives a query.
-    pub(crate) paths: Option<&'a OnceLock<DerivedDirectory>>,
+    /// The place for the path index that the shapes give, if it outlives a query.
+    pub(crate) paths: Option<&'a OnceLock<DerivedPathIndex>>,
     pub(crate) format: SegmentFormat,
     /// The flags of a [description](super::description).
     pub(crate) flags: u8,
@@ -59,7 +59,7 @@ impl PlannedFields {
     }
 }
 
-impl FieldsDirectory {
+impl FieldsBlock {
     /// Decodes the shapes, then the page heads in order. A head is parsed only when its page is read.
     pub(crate) fn decode(bytes: &Bytes) -> Option<Self> {
         let mut reader = Reader::new(bytes);

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 /// The paths of a page, and their values in its shapes.
 #[derive(Debug, Default)]
-pub(crate) struct DerivedDirectory {
+pub(crate) struct DerivedPathIndex {
     /// By code.
     pub(crate) syntaxes: Vec<Syntax>,
     /// Each comes after its parent.
@@ -30,7 +30,7 @@ pub(crate) struct Value {
     pub(crate) value_type: ValueType,
 }
 
-impl DerivedDirectory {
+impl DerivedPathIndex {
     /// Memory for each slot, if each is the value of one path.
     pub(crate) const SLOT_BYTES: usize = size_of::<Value>();
 }

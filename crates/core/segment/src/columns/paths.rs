@@ -28,7 +28,7 @@ use bytes::Bytes;
 use skald_model::{SegmentFormat, WantedPaths};
 
 pub(crate) use derived::{Entry, PageOutline, ROOT};
-pub(crate) use stored::{Node, StoredDirectory, format};
+pub(crate) use stored::{Node, StoredPathIndex, format};
 
 pub(crate) use super::path_tree::{Syntax, ValueType};
 use super::{

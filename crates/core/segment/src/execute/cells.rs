@@ -98,6 +98,11 @@ impl<'s> CellFinder<'s> {
         self.selected.get_or_init(|| codes.selected(self.selection))
     }
 
+    /// Returns whether a selected row has `code`, and is not skipped.
+    pub(super) fn reads(&self, codes: &RowCodes, code: usize) -> bool {
+        self.selected(codes)[code] && self.skipped.get(code) != Some(&true)
+    }
+
     /// Loads a column and finds its cells. Returns `None`, and loads nothing, if no selected row reads it.
     pub(super) fn read<'a>(
         &self,
@@ -124,7 +129,7 @@ impl<'s> CellFinder<'s> {
             return Ok(None);
         };
         let Some(ranks) = page.ranks(holders)? else { return Ok(Some(cells)) };
-        Mark::OptionalCopy.hit();
+        Mark::OptionalColumn.hit();
         let (mut present, mut count) = (vec![(0, 0); self.selection.len()], 0);
         cells.each(self.selection, |index, position| {
             let &[rank, next] = ranks.get(position..)?.first_chunk()?;
@@ -174,7 +179,7 @@ impl<'s> CellFinder<'s> {
         {
             return Cells::All;
         }
-        if count * RARE_CELLS > rows {
+        if count * RARE_CELLS > rows || codes.is_cheaper_to_pass(self.selection.len() * SPARSE_ROWS < rows) {
             let mut has_cell = vec![0; is_read.len()];
             holders.iter().for_each(|&code| has_cell[usize::from(code)] = 1);
             return Cells::Some(by_passing(&codes.of_rows, &has_cell, is_read, self.selection));

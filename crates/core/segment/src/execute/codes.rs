@@ -1,6 +1,6 @@
 //! The code of each row, which selects its shape.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 
 use super::{partition::sizes, selection::Selection};
 use crate::{
@@ -13,6 +13,9 @@ use crate::{
     plan::Codes,
 };
 
+/// Sorting the rows by their codes costs this many sparse passes over them, or half as many dense ones.
+const PASSES_PER_SORT: usize = 6;
+
 /// The codes of the rows of a page. Each is a valid index into [`RowCodes::sizes`].
 pub(crate) struct RowCodes {
     pub(super) of_rows: Vec<u16>,
@@ -20,6 +23,8 @@ pub(crate) struct RowCodes {
     pub(crate) sizes: Vec<usize>,
     /// The rows, sorted by their codes, and the start of each code among them.
     by_code: OnceCell<(Vec<u32>, Vec<usize>)>,
+    /// The passes that were made in place of that sort.
+    passes: Cell<usize>,
 }
 
 impl RowCodes {
@@ -46,7 +51,7 @@ impl RowCodes {
         if sizes[WHOLE_LINE] > 0 && !all.contains(&WHOLE_LINE) {
             return Err(MALFORMED);
         }
-        Ok(Self { of_rows, sizes, by_code: OnceCell::new() })
+        Ok(Self { of_rows, sizes, by_code: OnceCell::new(), passes: Cell::new(0) })
     }
 
     #[inline(always)]
@@ -80,6 +85,13 @@ impl RowCodes {
     /// Returns the number of rows that have one of `codes`.
     pub(super) fn count(&self, codes: &[u16]) -> usize {
         codes.iter().map(|&code| self.sizes[usize::from(code)]).sum()
+    }
+
+    /// Returns whether one more rare column should pass all rows instead of calling [`RowCodes::rows_of`]. Nobody knows how many
+    /// such columns will follow, so passes are chosen until they have cost as much as the sort.
+    pub(super) fn is_cheaper_to_pass(&self, is_sparse: bool) -> bool {
+        self.passes.set(self.passes.get() + if is_sparse { 1 } else { 2 });
+        self.passes.get() <= PASSES_PER_SORT && self.by_code.get().is_none()
     }
 
     /// Returns the ascending rows that have one of `codes`. The first call sorts all rows by a counting sort.

@@ -5,6 +5,7 @@ use skald_model::LineColumn;
 
 use super::{
     cells::{CellFinder, Cells},
+    gather::Gathered,
     keyed::{KeyedGroups, KeyedPartition},
     open::OpenPage,
     partition::Partition,
@@ -16,6 +17,9 @@ use crate::{
     error::Fault,
     plan::{Grouping, KeyColumn},
 };
+
+/// Keys are gathered for all rows of a page if at least one in this many is selected.
+const GATHERED_ROWS_DIVISOR: usize = 4;
 
 impl OpenPage<'_> {
     /// Splits the groups of the selected rows, so that one example can stand for each.
@@ -75,9 +79,23 @@ impl OpenPage<'_> {
         finder: &CellFinder<'_>,
         partition: &mut KeyedPartition,
     ) -> Result<(), Fault> {
-        for key in keys {
-            if let Some((values, cells)) = finder.read(self, &key.read)? {
-                split_by_value(&values.stored, &cells, finder.selection, partition.by_keys());
+        let rows = finder.selection.rows();
+        for label in 0..partition.keys {
+            let mut reads: Vec<_> = keys.iter().filter(|key| key.key == label).map(|key| &key.read).collect();
+            if rows.len() * GATHERED_ROWS_DIVISOR >= self.rows
+                && reads.iter().any(|read| read.codes.listed().is_some())
+                && let Some(Gathered { numbers, bound }) = self.gather(&mut reads, finder)?
+            {
+                if rows.len() == numbers.len() {
+                    partition.by_keys().split_all(bound, numbers.into_iter());
+                } else {
+                    partition.by_keys().split_all(bound, rows.iter().map(|&row| numbers[row as usize]));
+                }
+            }
+            for read in reads {
+                if let Some((values, cells)) = finder.read(self, read)? {
+                    split_by_value(&values.stored, &cells, finder.selection, partition.by_keys());
+                }
             }
         }
         Ok(())

@@ -1,4 +1,7 @@
 //! The result of a search, in three-valued logic.
+//!
+//! The columns cannot always tell whether a line has a text. So a row is a sure hit, a sure miss or unknown, as in
+//! Kleene's logic: "miss and unknown" is a miss, and "hit and unknown" stays unknown, so that the line must be read.
 
 use super::selection::Selection;
 use crate::{
@@ -13,7 +16,7 @@ pub(super) enum Hits {
 }
 
 impl Hits {
-    /// Combines the hits of the literals of a condition. `of_literal` returns those of the literal with a number.
+    /// Combines the hits of the literals of a condition. `of_literal` returns the hits of the literal with a number.
     pub(super) fn of_condition(
         searched: &Searched,
         of_literal: &mut dyn FnMut(usize) -> Result<Self, Fault>,

@@ -17,7 +17,7 @@ pub(crate) struct KeyedPartition {
     partition: Partition,
     /// The partition before the first such split.
     unkeyed: Option<Partition>,
-    keys: usize,
+    pub(super) keys: usize,
 }
 
 impl KeyedPartition {

@@ -153,7 +153,7 @@ impl<'a> LabelColumns<'a> {
         }
     }
 
-    /// Adds to each row's digest the hashes of its metadata, less those of its example. `firsts` are the indexes of
+    /// Adds to each row's digest the hashes of its metadata, less the hashes of its example's metadata. `firsts` are the indexes of
     /// the examples in the selection.
     pub(super) fn add_digests(
         &self,

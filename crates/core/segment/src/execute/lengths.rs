@@ -1,4 +1,7 @@
 //! Computes the lengths of lines, without decompressing texts or loading columns of fixed-length values.
+//!
+//! A line's length is the length of its template plus the lengths of its values. With the template `took=_ms`, the
+//! value 125 gives 7 + 3 bytes.
 
 use std::rc::Rc;
 

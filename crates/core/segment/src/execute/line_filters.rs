@@ -47,7 +47,7 @@ impl OpenPage<'_> {
     }
 }
 
-/// Deselects the rows whose `hits` fail `test`, and marks by row those that it leaves undecided.
+/// Deselects the rows whose `hits` fail `test`, and marks the rows that it leaves undecided.
 fn apply(test: &LineTest, mut hits: Hits, selection: &mut Selection, is_undecided: &mut [bool]) {
     if !test.is_exact {
         hits = hits.and(Hits::All(Hit::Maybe));

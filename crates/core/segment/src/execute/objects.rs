@@ -1,6 +1,9 @@
 //! Reads single members of the objects in a column.
 //!
 //! Whole objects of headers hardly ever repeat, and are long to parse. One of their members has few values.
+//!
+//! So each distinct object is cut down to the wanted members. For `host`, `{"accept":"*/*","host":"a"}` becomes
+//! `{"host":"a"}`.
 
 use hashbrown::HashMap;
 use memchr::memchr_iter;
@@ -78,7 +81,7 @@ pub(super) fn lack(column: &ColumnHead<'_>, stored: &mut Payloads, literal: &Lit
 
 /// The letters and digits of the keys that a query reads.
 ///
-/// A label keeps only these of a key, and joins them to those of inner keys. So `User-Agent` may give `User_Agent`, and
+/// A label keeps only the letters and digits of a key, and appends its inner keys. So `User-Agent` may give `User_Agent`, and
 /// `filter` may give `filter_name`.
 struct WantedKeys(Vec<Vec<u8>>);
 
@@ -101,7 +104,7 @@ impl WantedKeys {
 /// Returns the rest of `wanted`, if it begins with the letters and digits of the key at the start of `member`.
 #[inline]
 fn after_key<'w>(wanted: &'w [u8], member: &[u8]) -> Option<&'w [u8]> {
-    // The letters and digits of an escape are not those of the key.
+    // The letters and digits of an escape are not a part of the key's name.
     let key = member.trim_ascii_start().iter().skip(1).take_while(|&&byte| byte != b'"' && byte != b'\\');
     let mut rest = wanted.iter();
     key.filter(|byte| byte.is_ascii_alphanumeric()).all(|byte| rest.next() == Some(byte)).then_some(rest.as_slice())

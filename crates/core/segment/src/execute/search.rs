@@ -95,7 +95,7 @@ impl LiteralSearch<'_, '_> {
         Ok(Hits::of(hits))
     }
 
-    /// Marks the rows whose value the literal touches, among those whose code `is_open`.
+    /// Marks the rows whose value the literal touches, among the rows whose code `is_open`.
     fn mark(&mut self, search: &ColumnSearch, is_open: &[bool], hits: &mut [Hit]) -> Result<(), Fault> {
         let ColumnSearch { column, cuts, if_touched, .. } = *search;
         let mut is_read = vec![false; is_open.len()];

@@ -57,7 +57,7 @@ impl PageSearch<'_, '_> {
             (SearchTree::All(parts), true) | (SearchTree::Any(parts), false) => {
                 parts.iter().try_for_each(|part| self.narrow(part, wanted, rows))?;
             }
-            // The other result is that of all parts.
+            // The other result holds only if all parts have it.
             (SearchTree::All(_) | SearchTree::Any(_), _) => {
                 let mut others = rows.clone();
                 self.narrow(tree, !wanted, &mut others)?;

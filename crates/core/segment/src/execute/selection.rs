@@ -51,7 +51,7 @@ impl Selection {
         &self.timestamps
     }
 
-    /// Replaces the timestamps, given those of `all` rows of the page.
+    /// Replaces the timestamps, given the timestamps of `all` rows of the page.
     pub(crate) fn set_timestamps(&mut self, all: &[i64]) {
         self.timestamps = self.rows.iter().map(|&row| all[row as usize]).collect();
     }

@@ -109,7 +109,7 @@ impl TextPage {
         self.line_ends.as_ref().map_or(0, |ends| bytes_of(ends, rows).len())
     }
 
-    /// Returns the rows of the span, without runs. `timestamps` are those of the whole page. With `blank_lines`, lines of
+    /// Returns the rows of the span, without runs. `timestamps` cover the whole page. With `blank_lines`, lines of
     /// which only the lengths were read are filled with zeros.
     pub(super) fn finish(mut self, mut timestamps: Vec<i64>, blank_lines: bool) -> Result<Rows, Fault> {
         let rows = self.span.len();

@@ -1,6 +1,8 @@
 //! Rules out that a literal is within the values of a typed column, without printing them.
 //!
 //! A rare number or identifier is in next to no page that passes the text filters, so this ends the search of most.
+//!
+//! For example, `4711` is within no value of a column whose numbers are all below 1000.
 
 use std::net::Ipv4Addr;
 
@@ -75,7 +77,7 @@ impl Digits {
     }
 }
 
-/// Only those `addresses` are printed that have the number between the last two dots of `literal`.
+/// An address is printed only if it has the number between the last two dots of `literal`.
 fn may_be_within_addresses(literal: &[u8], addresses: &[u64]) -> bool {
     let mut parts = literal.rsplit(|&byte| byte == b'.').skip(1);
     let Some((inner, _)) = parts.next().zip(parts.next()) else { return true };

@@ -12,7 +12,7 @@
 //! contains a needle contains all its sequences, so every key of the needle is in the page's tables. The tables
 //! (`ribbon`) find every inserted key and few others. A needle without keys passes every page.
 //!
-//! In format 2, both also have the keys of lines whose escapes are resolved, since plain search finds words in those.
+//! In format 2, both also have the keys of lines whose escapes are resolved, since plain search finds words in such lines.
 //!
 //! A literal in any case is looked up in each of its `spellings`.
 //!
@@ -20,15 +20,15 @@
 //!
 //! `starts` finds the sequences of a page that yield keys, and `scan` computes these keys.
 //!
-//! `writer` interleaves the tables of all pages in stripes (`directory`), so that looking up one key in a whole section
-//! reads a few KB. `needles` turns a condition into keys, and `probe` turns those into the stripes to read and the
+//! `writer` interleaves the tables of all pages in stripes (`header`), so that looking up one key in a whole section
+//! reads a few KB. `needles` turns a condition into keys, and `probe` turns the keys into the stripes to read and the
 //! pages that pass. `window` does the same for the tables of many sections at once.
 
 #[cfg(target_arch = "x86_64")]
 mod avx2;
 mod blocks;
-mod directory;
 mod grams;
+mod header;
 mod keys;
 mod needles;
 mod probe;
@@ -40,7 +40,7 @@ mod values;
 mod window;
 mod writer;
 
-pub(crate) use directory::FilterDirectory;
+pub(crate) use header::FilterHeader;
 pub(crate) use probe::FilteredSection;
 pub use probe::{FilterPlan, FilterResult};
 pub(crate) use window::SectionFilters;

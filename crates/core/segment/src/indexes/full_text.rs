@@ -4,14 +4,14 @@
 //! them than rows, so they are numbered, and the posting lists have these numbers. The *codes* of a page give each row's.
 //! `docs/format/full-text-index.md` specifies the bytes.
 //!
-//! - `mask`: the words of a line. `grams`: the Bloom filter of those within random tokens, which masked lines leave out.
-//! - `vocabulary`, `codes`: the stored parts. `directory`: the block of the section's index that locates them.
+//! - `mask`: the words of a line. `grams`: the Bloom filter of the words within random tokens, which masked lines leave out.
+//! - `vocabulary`, `codes`: the stored parts. `header`: the block of the section's index that locates them.
 //! - `writer` builds the index, `query` names the words to look up, `lookup` finds their rows, and `check` verifies all.
 
 mod check;
 mod codes;
-mod directory;
 mod grams;
+mod header;
 mod lookup;
 mod mask;
 mod query;
@@ -20,7 +20,7 @@ mod vocabulary;
 mod writer;
 
 pub use check::FullTextCheck;
-pub use directory::FullTextIndex;
+pub use header::FullTextIndex;
 pub use lookup::{PageHits, PostingLookup, VocabularyLookup};
 pub(crate) use query::ProfileLists;
 pub use query::WordQuery;

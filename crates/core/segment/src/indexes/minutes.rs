@@ -1,4 +1,7 @@
 //! Runs of minutes: the minute of each row of a page, in a fraction of the bytes of its timestamps.
+//!
+//! A graph whose steps are whole minutes needs no more than that. This is run-length encoding: 500 rows at 10:00 and
+//! 300 rows at 10:01 are two runs.
 
 use std::io::Write;
 

@@ -5,16 +5,16 @@
 //!
 //! - `values`: the sketch of one key.
 //! - `writer`: collects the sketches of a section, and cuts its pages into batches.
-//! - `directory`: the batches in a section's index.
+//! - `header`: the batches in a section's index.
 
-mod directory;
+mod header;
 mod values;
 mod writer;
 
 use skald_model::varint::{self, Reader};
 
 use crate::error::Fault;
-pub(crate) use directory::SketchDirectory;
+pub(crate) use header::SketchHeader;
 pub use values::ValueSketch;
 pub(crate) use values::{SketchBuilder, parsed_value};
 pub(crate) use writer::SketchWriter;

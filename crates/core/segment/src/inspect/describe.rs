@@ -32,7 +32,7 @@ pub struct ColumnShare {
 pub struct Description {
     /// The log position of a flushed object.
     pub commit: Option<CommitInfo>,
-    /// The format of the first section whose index was given. Those of a folded object all have the same.
+    /// The format of the first section whose index was given. All sections of a folded object have the same format.
     pub format: Option<SegmentFormat>,
     /// Each section, with the sizes of its columns if its index was given.
     pub sections: Vec<(SectionEntry, Option<Vec<ColumnShare>>)>,

@@ -11,7 +11,7 @@ use skald_model::{
 
 use crate::{
     columns::paths::{
-        Node, ROOT, StoredDirectory, Syntax,
+        Node, ROOT, StoredPathIndex, Syntax,
         format::{HAS_OBJECTS, HAS_OMITTED, HAS_UNLISTED_ARRAYS, HAS_UNLISTED_SCALARS, IS_PAIR},
     },
     error::{Fault, SegmentError},
@@ -21,14 +21,14 @@ use crate::{
     select::{Fetched, FetchedPage, PageRead, PlannedChunk},
 };
 
-const DISAGREE: Fault = Fault::Malformed("directory of paths and lines disagree");
+const DISAGREE: Fault = Fault::Malformed("path index and lines disagree");
 
-/// The paths of a directory.
+/// The paths of a path index.
 struct Tree<'t, 'v> {
     nodes: &'t [Node<'v>],
-    /// The position of each, by that of its parent, whether it is the key of a pair, and its last key.
+    /// The position of each path, by the position of its parent, whether it is the key of a pair, and its last key.
     numbers: HashMap<(u32, bool, &'v [u8]), u32>,
-    /// Those of the directory, which stand for the parent of the outermost paths.
+    /// The flags of the path index, which stand for the parent of the outermost paths.
     flags: u8,
 }
 
@@ -42,12 +42,12 @@ impl PageRead {
     /// # Errors
     /// If they disagree, or any of them is corrupt.
     pub fn check_paths(&self, fetch: impl Fn(&Range<u64>) -> Bytes) -> Result<(), SegmentError> {
-        let Some(planned) = &self.directory else { return Ok(()) };
-        let optional = self.directory.iter().chain(&self.copies).map(PlannedChunk::range);
+        let Some(planned) = &self.path_index else { return Ok(()) };
+        let optional = self.path_index.iter().chain(&self.extracted).map(PlannedChunk::range);
         let ranges = joined(self.ranges.iter().cloned().chain(optional).collect());
         let bytes: Vec<Bytes> = ranges.iter().map(fetch).collect();
         let source = FetchedPage::new(self, Fetched::new(&ranges, &bytes));
-        self.copies.iter().try_for_each(|copies| self.raw(copies, source.fetched).map(drop))?;
+        self.extracted.iter().try_for_each(|extracted| self.raw(extracted, source.fetched).map(drop))?;
         let Some(index) = source.path_index(planned)? else { return Ok(()) };
         let mut all = Selection::all(self.timestamps(source.fetched)?);
         let mut page = source.open(true, &mut all, Precision::Exact)?;
@@ -59,7 +59,7 @@ impl PageRead {
 /// Checks that the members of each path give exactly the values that the `lines` of `page` have there, and that flags announce
 /// all other values and paths.
 fn check(
-    index: &StoredDirectory,
+    index: &StoredPathIndex,
     source: &FetchedPage<'_>,
     page: &mut OpenPage<'_>,
     all: &Selection,
@@ -74,14 +74,13 @@ fn check(
     let values = values_of_paths(lines, &syntaxes, &Tree::of(&nodes, index.flags).ok_or(DISAGREE)?)?;
     let needs =
         Needs { all_codes: Some(head.all_codes()), common: Some(Arc::new(index.common.clone())), ..Needs::default() };
-    let mut block = None;
     for (node, values) in nodes.iter().zip(&values).filter(|(node, _)| !node.entries.is_empty()) {
         // Without the description, the page reads the codes and the pool as a query of the index does.
         let mut listed = OpenPage::new(None, source.payloads(), source.read.rows, source.read.line_bytes)?;
         listed.begin(&needs)?;
         // The keys are left out, because they may be long, and would be repeated for each value.
         let (mut members, mut found) = (Vec::new(), Vec::new());
-        index.add_members(node, &[], &mut block, |_| true, &mut members)?;
+        index.add_members(node, &[], |_| true, &mut members)?;
         for member in &members {
             let codes: Vec<usize> = member.codes.iter().map(|&code| code.into()).collect();
             let text = MemberText::new(member, &codes, None, &mut Inputs::of_whole_page(&head)).ok_or(DISAGREE)?;
@@ -206,7 +205,7 @@ mod tests {
     #[test]
     fn each_value_without_an_entry_needs_its_flag() {
         let json = br#"{"o":{"left out":1},"scalar":null,"array":[],"listed":1,"left out":{}}"#;
-        let agrees = |[of_directory, of_object, omits, of_scalar, of_array, of_pair]: [u8; 6]| {
+        let agrees = |[of_path_index, of_object, omits, of_scalar, of_array, of_pair]: [u8; 6]| {
             let node = |key: &'static str, flags, len| Node { depth: 0, flags, key: key.as_bytes(), entries: 0..len };
             let nodes = [
                 node("o", of_object | omits, 0),
@@ -215,7 +214,7 @@ mod tests {
                 node("listed", 0, 1),
                 node("pair", IS_PAIR | of_pair, 0),
             ];
-            let tree = Tree::of(&nodes, of_directory).unwrap();
+            let tree = Tree::of(&nodes, of_path_index).unwrap();
             let of_pairs = tree.pairs(b"pair=1 empty= other=2", &mut |_, _| ());
             [tree.members(json, 0, ROOT, &mut |_, _| ()) == Some(json.len()), of_pairs.is_some()]
         };

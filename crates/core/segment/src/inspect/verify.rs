@@ -22,7 +22,7 @@ use crate::{
 pub struct Verification {
     /// All corrupt or unsupported parts, in section order.
     pub faults: Vec<SegmentError>,
-    /// The number of `faults` in parts that only make queries faster, such as filters, the full-text index and directories of paths.
+    /// The number of `faults` in parts that only make queries faster, such as filters, the full-text index and path indexes.
     pub harmless_faults: usize,
     /// Rows that can be read.
     pub rows: u64,

@@ -52,10 +52,10 @@ impl Column {
     pub const MINUTES: Self = Self::Other(9);
     /// The full-text index of a whole section, stored in its last page. Optional, and only in format 2.
     pub const FULL_TEXT: Self = Self::Other(10);
-    /// The directory of a page's paths. Optional, and only in format 2.
+    /// The path index. Optional, and only in format 2.
     pub const PATHS: Self = Self::Other(11);
-    /// The copies of values within objects that this directory lists.
-    pub const COPIES: Self = Self::Other(12);
+    /// The extracted columns that the path index lists. They repeat values that lie within objects.
+    pub const EXTRACTED: Self = Self::Other(12);
 
     pub(crate) fn code(self) -> u64 {
         match self {
@@ -105,7 +105,7 @@ impl fmt::Display for Column {
             &Self::MINUTES => f.write_str("runs of minutes"),
             &Self::FULL_TEXT => f.write_str("full-text index"),
             &Self::PATHS => f.write_str("directory of paths"),
-            &Self::COPIES => f.write_str("copies of nested values"),
+            &Self::EXTRACTED => f.write_str("copies of nested values"),
             Self::Other(code) => write!(f, "column {code}"),
         }
     }
@@ -162,7 +162,7 @@ pub(crate) fn stored_end(pages: &[PageMeta]) -> u64 {
     pages.iter().flat_map(|page| &page.chunks).map(|chunk| chunk.offset + chunk.stored_len).max().unwrap_or(0)
 }
 
-/// Sorts `ranges`, and joins those that touch. Gaps are left to the caller, who knows the store and the other pages.
+/// Sorts `ranges`, and joins the ranges that touch. Gaps are left to the caller, who knows the store and the other pages.
 pub(crate) fn joined(mut ranges: Vec<std::ops::Range<u64>>) -> Vec<std::ops::Range<u64>> {
     ranges.retain(|range| !range.is_empty());
     ranges.sort_unstable_by_key(|range| range.start);

@@ -318,7 +318,7 @@ fn slots_beside(used: &ShapeUse, is_quoted: impl Fn(usize) -> bool) -> impl Iter
     used.sampled.map(|slot| (slot, Beside::Sample)).into_iter().chain(keys).chain(hashed)
 }
 
-/// Returns the columns of those slots in the shapes of `codes`.
+/// Returns the columns whose values travel beside the groups, for the shapes of `codes`.
 fn columns_beside(head: &PageHead<'_>, uses: &Uses, codes: &[usize], inputs: &mut Inputs) -> Vec<(ColumnRead, Beside)> {
     let mut columns = ReadsByColumn::new();
     for &code in codes {

@@ -116,7 +116,7 @@ impl GroupingBuilder {
         Self { classes, class_count, forms, alone, compared, members, shapes: None }
     }
 
-    /// Adds a member to the examples of `codes`, which thereby differ from those of all other codes.
+    /// Adds a member to the examples of `codes`, which thereby differ from the examples of all other codes.
     pub(super) fn add_member(&mut self, member: MemberText, codes: &[usize]) {
         let mut divided: HashMap<u32, u32> = HashMap::new();
         let mut last = None;

@@ -256,7 +256,7 @@ impl Inputs {
             chunks.push(Column::Timestamps);
         }
         chunks.dedup();
-        let reads_extracted = chunks.contains(&Column::COPIES);
+        let reads_extracted = chunks.contains(&Column::EXTRACTED);
         let mut ranges = std::mem::take(&mut self.ranges);
         for chunk in chunks {
             let range = read.optional_or_planned(chunk).map(PlannedChunk::range);

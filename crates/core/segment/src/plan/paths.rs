@@ -52,7 +52,7 @@ impl QueryPlanner<'_, '_> {
     /// Looks up the `wanted` paths in the index that is cheaper to get, unless only the other index has them.
     pub(super) fn paths(&mut self, wanted: &mut Wanted<'_>) -> Result<UsedPaths, SegmentError> {
         let (read, fetched) = (self.page.read, self.page.fetched);
-        let Some(index) = &read.directory else { return self.derived(wanted) };
+        let Some(index) = &read.path_index else { return self.derived(wanted) };
         let is_short = read.shapes.as_ref().is_some_and(|shapes| shapes.is_short());
         let has_all_else = !fetched.has(&index.range()) && read.ranges.iter().all(|range| fetched.has(range));
         if !is_short && !has_all_else {
@@ -79,11 +79,15 @@ impl QueryPlanner<'_, '_> {
     /// Returns `None` if the stored index is corrupt, or does not list all wanted values.
     fn stored(&mut self, index: &PlannedChunk, wanted: &mut Wanted<'_>) -> Result<Option<UsedPaths>, SegmentError> {
         let read = self.page.read;
+        let cached = self.page.cached_path_index();
         if self.may_fetch && !self.page.fetched.has(&index.range()) {
+            // A cached index is fetched too, with the columns: the page may be planned again after its eviction.
             self.inputs.ranges.push(index.range());
-            return Err(read.fail(Fault::NotFetched, index));
+            if cached.is_none() {
+                return Err(read.fail(Fault::NotFetched, index));
+            }
         }
-        let index = self.page.path_index(index).ok().flatten();
+        let index = cached.or_else(|| self.page.path_index(index).ok().flatten());
         let Some(mut lookup) = index.and_then(|index| index.look_up(wanted.paths).ok()?) else { return Ok(None) };
         let Some(common) = lookup.common.take() else { return Ok(None) };
         let Some(used) = ask(lookup, wanted, None, read.rows) else { return Ok(None) };
@@ -92,7 +96,7 @@ impl QueryPlanner<'_, '_> {
         let listed = used.members.iter().flat_map(|(member, _)| listed_parts(member)).chain(shared);
         let chunks: Vec<Column> = listed.filter_map(|located| located.chunk).collect();
         if chunks.iter().any(|&chunk| read.optional_or_planned(chunk).is_none())
-            || chunks.contains(&Column::COPIES) && !self.may_use_extracted()
+            || chunks.contains(&Column::EXTRACTED) && !self.may_use_extracted()
         {
             return Ok(None);
         }

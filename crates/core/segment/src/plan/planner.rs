@@ -61,7 +61,7 @@ impl<'p, 'a> QueryPlanner<'p, 'a> {
         self.inputs.all_codes.is_some() && self.codes.is_empty()
     }
 
-    /// Returns those of the ascending `codes` that no filter has ruled out.
+    /// Returns the ascending `codes` without the codes that a filter has ruled out.
     pub(super) fn remaining(&self, codes: &[u16]) -> Vec<usize> {
         let codes = codes.iter().map(|&code| usize::from(code));
         if self.inputs.all_codes.as_ref().is_some_and(|all| all.len() == self.codes.len()) {
@@ -72,7 +72,7 @@ impl<'p, 'a> QueryPlanner<'p, 'a> {
 
     /// Returns false if the extracted columns are corrupt, or will not be fetched. The shapes have their values too.
     pub(super) fn may_use_extracted(&self) -> bool {
-        self.page.read.copies.as_ref().is_some_and(|planned| match self.page.fetched.get(planned) {
+        self.page.read.extracted.as_ref().is_some_and(|planned| match self.page.fetched.get(planned) {
             Some(bytes) => crc32fast::hash(&bytes) == planned.chunk.crc,
             None => self.may_fetch,
         })

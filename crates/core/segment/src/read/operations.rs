@@ -44,7 +44,7 @@ pub struct Matches<'a> {
 pub struct Found {
     /// The number of rows that were searched.
     pub searched: usize,
-    /// Those that may match.
+    /// The rows that may match.
     pub rows: Selection,
 }
 
@@ -134,7 +134,7 @@ pub struct PageGroups {
     /// The rows in the groups of the last reader.
     pub rows: Selection,
     /// True if a reader has found its columns in the page's stored path index.
-    pub has_used_directory: bool,
+    pub has_used_path_index: bool,
 }
 
 impl<R: FieldReader> PageOperation for Groups<'_, R> {
@@ -168,9 +168,9 @@ impl<R: FieldReader> PageOperation for Groups<'_, R> {
             selected.iter().for_each(|selected| rows.clone_from(selected));
             groups.push(execute::groups(plan, &page, &mut open, &mut rows, reader)?);
         }
-        let has_used_directory = plans.iter().any(|plan| plan.needs.common.is_some());
+        let has_used_path_index = plans.iter().any(|plan| plan.needs.common.is_some());
         let metadata_bytes = (!page.read.reads_lines).then(|| metadata_share(page.read, searched));
-        Ok(Grouped::Groups(PageGroups { searched, metadata_bytes, groups, rows, has_used_directory }))
+        Ok(Grouped::Groups(PageGroups { searched, metadata_bytes, groups, rows, has_used_path_index }))
     }
 }
 

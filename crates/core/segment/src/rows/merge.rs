@@ -4,6 +4,9 @@
 //! Within a stream, the sources advance together by timestamp. Rows of one source that precede the next timestamp of
 //! every other source pass through as a range, without being inspected. Rows of several sources with the same timestamp
 //! are ordered (by arrival, then source, then position in the source), and duplicates of earlier rows are dropped.
+//!
+//! This is a k-way merge. Of sources with the times 1, 2, 5 and 5, 6, the rows at 1 and 2 pass as one range, and only
+//! the two rows at 5 are compared.
 
 mod cursor;
 mod group;

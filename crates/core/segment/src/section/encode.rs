@@ -14,7 +14,7 @@ use crate::{
         codec::{Codec, Compressor},
     },
     error::WriteError,
-    indexes::{filter::FilterDirectory, full_text::FullTextIndex, sketch::SketchDirectory, streams::StreamMeta},
+    indexes::{filter::FilterHeader, full_text::FullTextIndex, sketch::SketchHeader, streams::StreamMeta},
     object::page::PageMeta,
 };
 
@@ -26,8 +26,8 @@ pub(crate) struct Tables<'a> {
     pub(crate) streams: &'a [StreamMeta],
     pub(crate) keys: &'a [Arc<str>],
     pub(crate) pages: &'a [PageMeta],
-    pub(crate) filters: Option<&'a FilterDirectory>,
-    pub(crate) sketches: Option<&'a SketchDirectory>,
+    pub(crate) filters: Option<&'a FilterHeader>,
+    pub(crate) sketches: Option<&'a SketchHeader>,
     pub(crate) full_text: Option<&'a FullTextIndex>,
     pub(crate) histogram: Option<&'a [u8]>,
     pub(crate) settings: Option<[u8; 2]>,

@@ -3,7 +3,7 @@
 use super::{HISTOGRAM, STREAMS, streams::is_part};
 use crate::{encoding::blocks, error::SegmentError, object::entry::SectionEntry};
 
-/// Approximate factor by which tables other than those of streams grow when they are decoded.
+/// Approximate factor by which all tables but the tables of streams grow when they are decoded.
 const TABLE_GROWTH: u64 = 5;
 /// Memory of a decoded stream with ten labels, beyond its bytes in the table.
 const STREAM_BYTES: u64 = 112;

@@ -62,7 +62,7 @@ pub struct StreamIndex {
 /// A block of streams or a part of the lookup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexPart {
-    /// Its position among those of its kind.
+    /// Its position among the parts of its kind.
     pub number: usize,
     /// Its bytes in the object.
     pub range: Range<u64>,
@@ -73,7 +73,7 @@ pub struct IndexPart {
 }
 
 impl StreamIndex {
-    /// Decodes the content of the `root`. `headers` are those of the region that begins at `offset`.
+    /// Decodes the content of the `root`. `headers` belong to the region that begins at `offset`.
     pub(crate) fn decode(root: &Bytes, headers: &[Header], offset: u64, section: String) -> Result<Self, Fault> {
         let malformed = Fault::Malformed("root of streams");
         let root = Root::decode(root).ok_or(malformed)?;

@@ -43,7 +43,7 @@ pub fn format_of(start: &[u8]) -> Result<SegmentFormat, Fault> {
     }
 }
 
-/// The root's description of a group, with which its table can be read without those of other groups.
+/// The root's description of a group, with which its table can be read without the tables of other groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Outline {
     pages: usize,

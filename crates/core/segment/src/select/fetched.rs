@@ -1,15 +1,16 @@
 //! The bytes of a page that are at hand.
 
-use std::{cell::OnceCell, ops::Range, rc::Rc};
+use std::{cell::OnceCell, ops::Range, rc::Rc, sync::Arc};
 
 use bytes::Bytes;
 
 use super::{PageRead, PlannedChunk};
 use crate::{
     columns::{
+        cache::Part,
         encoding::Payloads,
         page_head::{MALFORMED, PageHead},
-        paths::StoredDirectory,
+        paths::StoredPathIndex,
     },
     encoding::chunk_encoding,
     error::{Fault, SegmentError},
@@ -103,9 +104,21 @@ impl<'a> FetchedPage<'a> {
         Ok(PageHead::read(fields.page(), planned.chunk.stored_len as usize))
     }
 
+    /// Returns the path index, if an earlier query has decoded it.
+    pub(crate) fn cached_path_index(&self) -> Option<Arc<StoredPathIndex>> {
+        self.read.shapes.as_ref()?.cache.get(Part::PathIndex)
+    }
+
     /// Decodes the path index in the chunk `planned`. Returns `None` for a later version.
-    pub(crate) fn path_index(&self, planned: &PlannedChunk) -> Result<Option<StoredDirectory>, SegmentError> {
-        StoredDirectory::decode(&self.read.raw(planned, self.fetched)?).map_err(|fault| self.read.fail(fault, planned))
+    pub(crate) fn path_index(&self, planned: &PlannedChunk) -> Result<Option<Arc<StoredPathIndex>>, SegmentError> {
+        let decoded = StoredPathIndex::decode(&self.read.raw(planned, self.fetched)?);
+        let Some(index) = decoded.map_err(|fault| self.read.fail(fault, planned))?.map(Arc::new) else {
+            return Ok(None);
+        };
+        if let Some(shapes) = &self.read.shapes {
+            shapes.cache.insert(Part::PathIndex, &index, index.heap_bytes);
+        }
+        Ok(Some(index))
     }
 
     /// Returns the stored bytes of the columns.
@@ -119,7 +132,7 @@ impl<'a> FetchedPage<'a> {
         let numbered = chunks.zip(0..).take_while(|(planned, number)| planned.chunk.column == Column::Payload(*number));
         let mut payloads =
             Payloads::numbered(numbered.map(|(planned, _)| Some((fetched.get(planned)?, planned.chunk.crc))));
-        if let Some(planned) = &read.copies
+        if let Some(planned) = &read.extracted
             && let Some(bytes) = fetched.get(planned)
         {
             payloads.add_extracted(bytes, planned.chunk.crc);

@@ -46,7 +46,7 @@ impl FilterPlan {
         let section = FilteredSection {
             key: &index.key,
             data_offset: index.data_offset,
-            directory: index.filters.clone()?,
+            header: index.filters.clone()?,
             key_number: |name: &str| index.key_number(name),
         };
         Self::for_section(section, condition, metadata, pages)
@@ -56,8 +56,8 @@ impl FilterPlan {
 impl UnitBuilder {
     /// Adds the section with this [id](crate::SectionSpan::id) and `index`. Sections must come in ascending order of ids.
     pub fn add_section(&mut self, id: u64, index: &SectionIndex) {
-        let filters = index.filters.clone().map(|directory| SectionFilters {
-            directory,
+        let filters = index.filters.clone().map(|header| SectionFilters {
+            header,
             data_offset: index.data_offset,
             is_verbatim: index.is_verbatim(),
             label_names: index.streams().names(),

@@ -144,7 +144,7 @@ impl PageHead<'_> {
 }
 
 impl PageFields<'_> {
-    /// Returns the features of the shapes and those of the values. `data_len` is the length of the page's chunk.
+    /// Returns the features of the shapes and the features of the values. `data_len` is the length of the page's chunk.
     pub(crate) fn features(self, data_len: usize) -> Option<(Vec<u64>, Vec<u64>)> {
         let head = PageHead::read(self, data_len)?;
         let mut shapes: Vec<u64> = (0..head.shapes.len()).filter_map(|code| head.shape_feature(code)).collect();

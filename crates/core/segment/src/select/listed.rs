@@ -60,7 +60,7 @@ impl PageFields<'_> {
         sink: &mut dyn ValueSink,
     ) -> Option<HeadSummary> {
         let head = PageHead::read(self, data_len)?;
-        // The keys of a page without sketches could be those of other pages in its batch.
+        // The keys of a page without sketches could be mistaken for the keys of other pages in its batch.
         let has_sketches =
             !head.is_described() || !head.columns.offsets.sketch_keys.is_empty() || head.columns.is_empty();
         let mut summary =

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use skald_model::{Lacking, TimeSet, Timestamp};
 
 use crate::{
-    columns::{DescriptionCache, PlannedFields, description::PlannedShapes},
+    columns::{PartCache, PlannedFields, cache::PageCache, description::PlannedShapes},
     encoding::{
         chunk_encoding::{MetadataValues, numbers},
         codec,
@@ -60,8 +60,8 @@ pub struct PageRead {
     /// The runs of minutes, which are no part of `chunks` and `ranges`.
     pub(crate) minutes: Option<PlannedChunk>,
     /// The same for the path index and the extracted columns.
-    pub(crate) directory: Option<PlannedChunk>,
-    pub(crate) copies: Option<PlannedChunk>,
+    pub(crate) path_index: Option<PlannedChunk>,
+    pub(crate) extracted: Option<PlannedChunk>,
 }
 
 /// A chunk and its position in the object.
@@ -91,7 +91,7 @@ impl PageRead {
         self.ranges.iter().map(|r| r.end - r.start).sum()
     }
 
-    /// Returns the bytes of the object from the first planned chunk to the last. Those of other pages may lie between.
+    /// Returns the bytes of the object from the first planned chunk to the last. Chunks of other pages may lie between.
     pub fn extent(&self) -> Range<u64> {
         self.ranges.first().zip(self.ranges.last()).map_or(0..0, |(first, last)| first.start..last.end)
     }
@@ -130,19 +130,21 @@ impl PageRead {
         self.chunks.iter().find(is_it)
     }
 
-    /// Lets the page share its description with other reads of its section.
-    pub fn use_cache(&mut self, cache: &Arc<dyn DescriptionCache>) {
-        self.shapes.iter_mut().for_each(|shapes| shapes.cache = Some((cache.clone(), self.page)));
+    /// Lets the page share its description and its path index with other reads of its section.
+    pub fn use_cache(&mut self, cache: &Arc<dyn PartCache>) {
+        self.shapes
+            .iter_mut()
+            .for_each(|shapes| shapes.cache = PageCache { cache: Some(cache.clone()), page: self.page });
     }
 
     /// Returns whether the page stores a path index, which queries of its fields read first.
-    pub fn has_directory(&self) -> bool {
-        self.directory.is_some()
+    pub fn has_path_index(&self) -> bool {
+        self.path_index.is_some()
     }
 
     /// Returns a chunk that a path index names.
     pub(crate) fn optional_or_planned(&self, column: Column) -> Option<&PlannedChunk> {
-        if column == Column::COPIES { self.copies.as_ref() } else { self.chunk(column) }
+        if column == Column::EXTRACTED { self.extracted.as_ref() } else { self.chunk(column) }
     }
 
     pub(crate) fn timestamps_chunk(&self) -> Result<&PlannedChunk, SegmentError> {

@@ -32,10 +32,10 @@ impl SketchPlan {
     /// Plans the batches of which `pages` select every row, and whose pages all pass `is_visible`. `pages` must be in
     /// row order. Returns `None` if there is no such batch.
     pub fn new(index: &SectionIndex, pages: &[PageRead], is_visible: impl Fn(&PageRead) -> bool) -> Option<Self> {
-        let directory = index.sketches.as_ref()?;
+        let header = index.sketches.as_ref()?;
         let mut ranges = Vec::new();
         let mut batches = Vec::new();
-        for batch in directory.batches.iter().filter(|batch| !batch.bytes.is_empty()) {
+        for batch in header.batches.iter().filter(|batch| !batch.bytes.is_empty()) {
             let start = pages.partition_point(|page| (page.page as usize) < batch.pages.start);
             let end = pages.partition_point(|page| (page.page as usize) < batch.pages.end);
             if end - start == batch.pages.len()
@@ -45,14 +45,14 @@ impl SketchPlan {
                 batches.push((batch.crc, start..end));
             }
         }
-        let area = in_object(index, &directory.area());
+        let area = in_object(index, &header.area());
         let section = index.key.clone();
         (!ranges.is_empty()).then_some(Self { area, ranges, batches, section })
     }
 
     /// Feeds the heads and sketches of the batches to `sink`. `fetched` holds the bytes of [`SketchPlan::ranges`].
     ///
-    /// Removes from `pages` those of which `sink` now has all values. Those of which it lacks only the whole lines are
+    /// Removes each page of which `sink` now has all values. Pages of which it lacks only the whole lines are
     /// narrowed to these. Returns the errors of damaged sketches, whose pages stay.
     pub fn summarise(
         &self,

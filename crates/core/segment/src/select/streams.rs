@@ -33,7 +33,7 @@ pub struct Reduction {
 }
 
 impl Reduction {
-    /// Reduces `streams` to the labels with these `names`, and to those that any of them has demoted.
+    /// Reduces `streams` to the labels with these `names`, and to the labels that any stream has demoted.
     pub fn new(streams: &Streams, names: &[Arc<str>]) -> Self {
         let names: Arc<[Arc<str>]> = names.iter().chain(streams.demoted()).cloned().collect();
         let grouping = streams.grouping(names.iter().map(|name| &**name));
@@ -76,7 +76,7 @@ impl PageStreams {
         self.runs.iter().map(|(_, rows)| rows.start as usize..rows.end as usize)
     }
 
-    /// Returns the labels of the stream at `position`. Few streams of a page may have rows of the result, so those of the
+    /// Returns the labels of the stream at `position`. Few streams of a page may have rows of the result, so the labels of the
     /// others are not built.
     pub(crate) fn labels(&self, position: usize) -> Labels {
         if self.reduction.is_some() || self.built.get().is_some() {

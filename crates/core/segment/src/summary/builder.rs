@@ -182,7 +182,7 @@ impl SummaryBuilder {
         Ok([MAGIC, blocks.as_slice()].concat())
     }
 
-    /// Returns the labels of `streams`, which share their memory with those of the builder.
+    /// Returns the labels of `streams`, which share their memory with the builder's labels.
     fn add_tables(&mut self, streams: &Streams, metadata_keys: &[Arc<str>]) -> Vec<Labels> {
         for key in metadata_keys {
             if self.metadata_keys.insert(key.clone()) {
@@ -206,7 +206,7 @@ impl SummaryBuilder {
         sum.labels.clone()
     }
 
-    /// Adds a histogram whose groups and cells are at least as fine as those of `resolution`.
+    /// Adds a histogram whose groups and cells are at least as fine as `resolution`.
     fn add_histogram(&mut self, resolution: Resolution, streams: &[Labels], histogram: &Histogram) {
         let levels: Vec<u8> = histogram.levels().iter().map(|level| self.level_number(level.as_bytes())).collect();
         for group in 0..histogram.groups() {

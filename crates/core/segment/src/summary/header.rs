@@ -22,7 +22,7 @@ pub struct SectionSpan {
 impl SectionSpan {
     /// Describes the section `entry` of `object`.
     pub fn of(object: &str, entry: &SectionEntry) -> Self {
-        // A repair may move a section to another run, and so reveal that it has copies.
+        // A repair may move a section to another run, and so reveal that it has duplicates.
         let seed = xxh3_64_with_seed(&entry.run_id.to_le_bytes(), entry.data.start);
         Self { id: xxh3_64_with_seed(object.as_bytes(), seed), times: entry.times() }
     }

@@ -10,8 +10,8 @@
 //! - `gather`: finds constant slots, gathers the cells of each column, and pools the columns with few of them.
 //! - `values`, `integers`, `output`: encode one column.
 //! - `objects`: gives the frequent keys of objects in one slot columns of their own.
-//! - `sizes`: decides whether the result is small enough, and how much a directory may add.
-//! - `paths`: writes the directory of paths, and copies of the values within objects.
+//! - `sizes`: decides whether the result is small enough, and how much a path index may add.
+//! - `paths`: writes the path index, and extracts columns from objects.
 //! - `sketch`: adds the values to the sketches of the section.
 //!
 //! # Reading path
@@ -28,9 +28,9 @@
 //! 5. [`crate::write::columns::values`]: `put()` chooses the encoding of a column, and `integers.rs` the packing of its
 //!    numbers.
 //! 6. [`crate::write::columns::sizes`]: `room()` leaves a very irregular page as text, and `budget()` limits its
-//!    directory of paths.
-//! 7. [`crate::write::columns::paths`]: `encode()` writes that directory (`docs/format/paths.md`), with copies of the
-//!    frequent values within objects.
+//!    path index.
+//! 7. [`crate::write::columns::paths`]: `encode()` writes that path index (`docs/format/paths.md`), and extracts the
+//!    frequent values within objects into columns.
 
 mod containers;
 mod gather;
@@ -147,8 +147,8 @@ pub(crate) fn encode(
     let mut paths = None;
     let sizes = Sizes { shaped: &shaped, lines: &lines.bytes, head: &head };
     let Some(room) = sizes.room(&columns, &mut out)? else { return Ok(None) };
-    if sizes.needs_directory(&description, &columns) {
-        let budget = room.min(sizes.budget(&mut out)?);
+    if sizes.needs_path_index(&description, &columns) {
+        let budget = sizes.budget(room, &mut out)?;
         let Ok((head, codes)) = page.head().and_then(|head| Ok((head, page.codes()?))) else { return Ok(None) };
         let outline = PageOutline::of(&head, &codes.sizes);
         let values = PageValues { outline: &outline, lines, codes: &shaped.codes, columns: &columns };

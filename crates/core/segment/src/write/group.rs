@@ -59,8 +59,8 @@ impl GroupWriter {
         bytes - self.start >= self.bytes_max || pages - self.first_page() >= GROUP_PAGES_MAX
     }
 
-    /// Writes the open group, if it has pages, and gives its chunks their final offsets. `pages` and their stored `bytes` are
-    /// those of the whole section.
+    /// Writes the open group, if it has pages, and gives its chunks their final offsets. `pages` and their stored `bytes` cover
+    /// the whole section.
     pub(crate) fn end(&mut self, pages: &mut [PageMeta], bytes: u64, out: &mut impl Write) -> io::Result<()> {
         let first = self.first_page();
         if first == pages.len() {

@@ -21,7 +21,7 @@ pub(super) enum Lane {
         width: Reverse<u64>,
         key: u32,
     },
-    Copies,
+    Extracted,
     Paths,
     Minutes,
     Shapes,
@@ -52,7 +52,7 @@ pub(super) fn by_column(pages: &[PageMeta], contents: &[Option<Content>]) -> Vec
             let own = match (chunk.column, *content) {
                 (Column::MINUTES, _) => Some(Lane::Minutes),
                 (Column::PATHS, _) => Some(Lane::Paths),
-                (Column::COPIES, _) => Some(Lane::Copies),
+                (Column::EXTRACTED, _) => Some(Lane::Extracted),
                 (Column::Metadata(key), _) => metadata.get(&key).copied(),
                 (_, Some(Content::Shapes)) => Some(Lane::Shapes),
                 (_, Some(Content::Column { key, .. })) if fullest.contains(&key) => {

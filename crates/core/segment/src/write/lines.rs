@@ -87,10 +87,10 @@ impl LineWriter<'_> {
 }
 
 fn put_shapes<W: Write>(shaped: &EncodedLines, chunks: &mut ChunkWriter<'_, W>) -> Result<(), WriteError> {
-    if let Some(EncodedPaths { directory, copies }) = &shaped.paths {
-        chunks.put(Column::PATHS, chunk_encoding::RAW, Codec::None, directory)?;
-        if !copies.is_empty() {
-            chunks.put(Column::COPIES, chunk_encoding::RAW, Codec::None, copies)?;
+    if let Some(EncodedPaths { path_index, extracted }) = &shaped.paths {
+        chunks.put(Column::PATHS, chunk_encoding::RAW, Codec::None, path_index)?;
+        if !extracted.is_empty() {
+            chunks.put(Column::EXTRACTED, chunk_encoding::RAW, Codec::None, extracted)?;
         }
     }
     shaped.payloads.iter().zip(0..).try_for_each(|(payload, number)| chunks.put_payload(number, payload))

@@ -1,4 +1,7 @@
 //! Matches lines against a known shape, which is several times faster than parsing them.
+//!
+//! Most lines have the shape of a recent line. For `level=_ took=_`, it is enough to compare the two fixed texts and to
+//! find the ends of the two values.
 
 use crate::columns::{
     ending::{Ending, begins_nested},

@@ -10,7 +10,7 @@ use crate::{encoding::codec::Codec, indexes::filter::TextFilters};
 pub enum Arrivals {
     /// All of them. For flushed objects, whose rows will be merged with duplicates and neighbours from other ingesters.
     All,
-    /// Only those that decide the order, between rows of a stream with equal timestamps. The others become 0.
+    /// Only the arrival numbers that decide the order, between rows of a stream with equal timestamps. The others become 0.
     EqualTimestamps,
 }
 

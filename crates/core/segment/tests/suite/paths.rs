@@ -1,4 +1,4 @@
-//! Tests the stored sample of a directory of paths, and the limits on stored bytes. LogQL's tests query directories.
+//! Tests the stored sample of a path index, and the limits on stored bytes. LogQL's tests query path indexes.
 
 use std::sync::Arc;
 
@@ -134,30 +134,30 @@ fn stored_bytes(object: &Bytes, is_counted: impl Fn(Column) -> bool) -> u64 {
 }
 
 #[test]
-fn a_directory_and_its_copies_add_at_most_a_tenth() {
-    // A copy of every header would double the page.
+fn a_path_index_and_its_extracted_columns_add_at_most_a_tenth() {
+    // Extracting every header would double the page.
     let line = |number: u64| {
         let has = |key: &u64| !mixed(number * 64 + key).is_multiple_of(3);
         let headers = (0..24).filter(has).map(|key| format!("\"h{key}\":\"v{}\"", mixed(number + key * 7919) % 6));
         format!(r#"{{"request":{{"headers":{{{}}}}}}}"#, headers.collect::<Vec<_>>().join(","))
     };
     let object = folded(4000, line, true);
-    let added = stored_bytes(&object, |column| matches!(column, Column::PATHS | Column::COPIES));
-    assert!(stored_bytes(&object, |column| column == Column::COPIES) > 0);
+    let added = stored_bytes(&object, |column| matches!(column, Column::PATHS | Column::EXTRACTED));
+    assert!(stored_bytes(&object, |column| column == Column::EXTRACTED) > 0);
     assert!(added * 11 <= object.len() as u64, "{added} of {} bytes", object.len());
     assert_eq!(verify(&object).faults, []);
 }
 
 #[test]
-fn identifiers_get_no_copies() {
+fn identifiers_are_not_extracted() {
     let line = |number: u64| {
         let ids = (0..4)
             .map(|at| format!(r#","id{}":"{:016x}""#, mixed(number * 4 + at) % 16 * 4 + at, mixed(number + at * 7919)));
         format!(r#"{{"span":{{"attributes":{{"plan":"p{}"{}}}}}}}"#, mixed(number) % 3, ids.collect::<String>())
     };
     // A code of `plan` takes less than two bits, and one key of the others two kilobytes.
-    let copies = stored_bytes(&folded(4000, line, true), |column| column == Column::COPIES);
-    assert!((1..1000).contains(&copies), "{copies}");
+    let extracted = stored_bytes(&folded(4000, line, true), |column| column == Column::EXTRACTED);
+    assert!((1..1000).contains(&extracted), "{extracted}");
 }
 
 #[test]

@@ -147,8 +147,8 @@ pub(crate) fn read(
 pub(crate) fn ask<Q: PageOperation>(object: &Bytes, page: &PageRead, mut operation: Q) -> (Q::Answer, u64) {
     let mut reader = PageReader::new(page.clone());
     let mut bytes = 0;
-    // A directory of paths and its copies can each add a round to those of the description and the columns.
-    for _ in 0..if page.has_directory() { 4 } else { 2 } {
+    // A path index and its copies can each add a round to those of the description and the columns.
+    for _ in 0..if page.has_path_index() { 4 } else { 2 } {
         let Some(missing) = reader.missing_ranges(&mut operation).unwrap() else { break };
         let fetched: Vec<Bytes> = missing.ranges.iter().map(|range| cut(object, range)).collect();
         bytes += fetched.iter().map(|part| part.len() as u64).sum::<u64>();

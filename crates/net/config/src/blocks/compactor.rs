@@ -22,9 +22,9 @@ pub struct CompactorConfig {
     /// Default `24h`. A delete request can be cancelled for this long. Its lines are removed afterwards, but queries
     /// hide them immediately.
     pub delete_request_cancel_period: Period,
-    /// Default `true`. If true, the fields of lines and the varying parts of plain text are stored as columns, so that
-    /// a query reads only the columns that it uses. If false, lines are stored as compressed text, and existing columns
-    /// stay readable.
+    /// Default `true`. If true, format 2 stores the fields of lines and the varying parts of plain text as columns, so
+    /// that a query reads only the columns that it uses. If false, and in format 1, lines are stored as compressed
+    /// text. Existing columns stay readable.
     pub field_columns: bool,
     /// Default `0`. Ingesters and compactors write this segment format: `1` or `2`, or `0` for the newest, which is
     /// `2`. Every process reads both. Format 1 stores lines as text.

@@ -10,7 +10,7 @@ use skald_model::{TimeRange, Timestamp};
 use skald_server::ApiError;
 
 use super::common::{bad_request, bad_time, catalog_error, parse_time};
-use crate::{error::CompactError, jobs::Progress, lanes::Lanes};
+use crate::{error::CompactError, jobs::Progress, queues::JobQueues};
 
 /// Query parameters. All may be empty.
 #[derive(Debug, Default, Deserialize)]
@@ -24,27 +24,30 @@ pub(super) struct Params {
 
 /// Serves `GET /compactor/rewrite`.
 pub(super) async fn survey(
-    State(lanes): State<Lanes>,
+    State(queues): State<JobQueues>,
     Query(params): Query<Params>,
 ) -> Result<Json<Progress>, ApiError> {
-    let times = check(&lanes, &params)?;
-    lanes.survey_formats(times).await.map(Json).map_err(failure)
+    let times = check(&queues, &params)?;
+    queues.survey_formats(times).await.map(Json).map_err(failure)
 }
 
 /// Serves `POST /compactor/rewrite`.
-pub(super) async fn step(State(lanes): State<Lanes>, Query(params): Query<Params>) -> Result<Json<Progress>, ApiError> {
-    let times = check(&lanes, &params)?;
-    lanes.reformat(times).await.map(Json).map_err(failure)
+pub(super) async fn step(
+    State(queues): State<JobQueues>,
+    Query(params): Query<Params>,
+) -> Result<Json<Progress>, ApiError> {
+    let times = check(&queues, &params)?;
+    queues.reformat(times).await.map(Json).map_err(failure)
 }
 
 /// Checks the parameters, and returns their time range.
-fn check(lanes: &Lanes, params: &Params) -> Result<TimeRange, ApiError> {
+fn check(queues: &JobQueues, params: &Params) -> Result<TimeRange, ApiError> {
     let start = time("start", &params.start)?.unwrap_or(Timestamp::MIN);
     let end = time("end", &params.end)?.unwrap_or(Timestamp::MAX);
     if start >= end {
         return Err(bad_request("start must be before end"));
     }
-    let format = lanes.segment_format();
+    let format = queues.segment_format();
     if !params.format.is_empty() && params.format != format.to_string() {
         let text = format!(
             "this compactor writes segment format {format}; to rewrite in another, set compactor.segment_format on all \

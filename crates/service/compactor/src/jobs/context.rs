@@ -30,7 +30,7 @@ use crate::{
 /// A merge takes about 1 kB for each stream, and may take half of the memory for them.
 const MEMORY_PER_MERGED_STREAM: u64 = 2048;
 
-/// State and services that a lane lends to its running job.
+/// State and services that a queue lends to its running job.
 #[derive(Clone)]
 pub(crate) struct Context {
     pub(crate) state: CatalogState,
@@ -60,7 +60,7 @@ pub(crate) struct Context {
 }
 
 impl Context {
-    /// Takes the last reading of any lane, and fits the next job to the memory and the disk.
+    /// Takes the last reading of any queue, and fits the next job to the memory and the disk.
     pub(crate) async fn begin_job(&mut self) {
         self.bucket_time = self.time.last().trusted;
         self.config.merge.group_streams_max = self.rewriter.memory_limit() / MEMORY_PER_MERGED_STREAM;

@@ -17,7 +17,7 @@ use skald_model::{LogPosition, Timestamp};
 
 pub(crate) use self::recent::find_incomplete;
 use super::context::Context;
-use crate::{error::CompactError, inspect::COPY_NOT_SERVED, rewrite::Group, round::Lane, summary::FoldSummary};
+use crate::{error::CompactError, inspect::COPY_NOT_SERVED, rewrite::Group, round::JobQueue, summary::FoldSummary};
 
 /// An object that the store did not serve comes back without a new size or age, so it is read again after this time.
 const NOT_SERVED_RETRY: Duration = Duration::from_secs(20);
@@ -48,12 +48,16 @@ impl HealJob {
     }
 
     /// Examines objects until one needs a commit. Returns `None` if none does.
-    pub(crate) async fn run(&mut self, context: &mut Context, lane: Lane) -> Result<Option<FoldSummary>, CompactError> {
+    pub(crate) async fn run(
+        &mut self,
+        context: &mut Context,
+        queue: JobQueue,
+    ) -> Result<Option<FoldSummary>, CompactError> {
         for object in context.state.damaged_objects() {
             // A log is consumed in order, so a fold must first take the objects before this one.
             let consumed = &context.state.view().root().consumed;
             let must_wait = keys::parse_log_key(&object).is_some_and(|(writer, seq)| seq > consumed.get(&writer) + 1);
-            if must_wait || !is_responsible(context, lane, &object) || !self.examined.insert(object.clone()) {
+            if must_wait || !is_responsible(context, queue, &object) || !self.examined.insert(object.clone()) {
                 continue;
             }
             if let Some(summary) = self.examine(context, object).await? {
@@ -92,10 +96,10 @@ impl HealJob {
 }
 
 /// The leader heals everything. Others heal what keeps their own jobs from going on, and only folds consume logs.
-fn is_responsible(context: &Context, lane: Lane, object: &str) -> bool {
+fn is_responsible(context: &Context, queue: JobQueue, object: &str) -> bool {
     let log = keys::parse_log_key(object);
     let is_suspect = context.state.is_suspect(object);
-    if lane != Lane::Fold {
+    if queue != JobQueue::Fold {
         return is_suspect && log.is_none();
     }
     is_suspect || context.division.is_leader || log.is_some_and(|(writer, _)| context.division.owns_log(&writer))

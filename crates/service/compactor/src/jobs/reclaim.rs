@@ -2,7 +2,7 @@
 //!
 //! It takes the cheapest step that helps, deletes what that has replaced, and measures again: garbage, then expired
 //! rows, then copies, and only then the oldest rows. Each step fits into the space that is left. It has a task of its
-//! own, because the jobs of a lane may run for minutes.
+//! own, because the jobs of a queue may run for minutes.
 //!
 //! # Reading path
 //!

@@ -12,7 +12,7 @@
 //! 2. [`crate::jobs::transpose::build`]: `write_unit()` writes them as a unit of the day's window filters.
 //! 3. `crates/service/querier/src/snapshot/open/window_filters.rs`: `rule_out()` drops the sections without a passing
 //!    page, before any index is read.
-//! 4. `crates/core/segment/src/filter/window/lookup.rs`: `evaluate()` tests all pages of a unit.
+//! 4. `crates/core/segment/src/indexes/filter/window/lookup.rs`: `evaluate()` tests all pages of a unit.
 //! 5. `crates/service/querier/src/snapshot/page_filter.rs`: `plan()` applies the verdict on a section, or plans a
 //!    lookup in its own filters.
 

@@ -54,7 +54,7 @@ async fn delete(compactor: &Arc<Compactor>, query: &str, days_ago: [i64; 2]) -> 
     id.expect(&body)
 }
 
-/// The lanes of one round run side by side, so only the second is sure to see a processed request.
+/// The queues of one round run side by side, so only the second is sure to see a processed request.
 async fn process(compactor: &Compactor) {
     compactor.run_now().await.unwrap();
     compactor.run_now().await.unwrap();

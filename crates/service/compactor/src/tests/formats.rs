@@ -6,17 +6,22 @@ use axum::{
     body::{Body, to_bytes},
     http::Request,
 };
+use bytes::Bytes;
 use serde_json::Value;
 use skald_blob::{BlobStore, MemoryStore, MeteredStore, Operation};
-use skald_catalog::{LossState, format_range};
-use skald_model::SegmentFormat::{self, V1, V2};
-use skald_segment::{Column, SectionIndex, WriterOptions};
+use skald_catalog::{Change, Entry, LossState, format_range, keys};
+use skald_model::{
+    SegmentFormat::{self, V1, V2},
+    Timestamp,
+};
+use skald_segment::{Column, Directory, Located, SectionIndex, WriterOptions};
 use tower::ServiceExt;
 
 use super::{
     cluster::{Cluster, Line},
     digits,
     site::{Harm, Site},
+    summaries::commit,
 };
 use crate::Compactor;
 
@@ -83,6 +88,31 @@ async fn days_are_rewritten_oldest_first_in_either_direction() {
         assert_eq!(site.cluster.catalog.latest_format(&*site.cluster.content().await).await.unwrap(), new);
         assert!(site.verify().await.losses.is_empty());
     }
+}
+
+#[tokio::test]
+async fn stored_columns_of_format_1_are_rewritten_with_all_their_rows() {
+    let object = Bytes::from_static(include_bytes!("../../../../core/segment/tests/samples/format-1-programs.seg"));
+    let Ok(Located::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { panic!() };
+    let mut cluster = Cluster::new();
+    cluster.set_format(V2);
+    commit(&cluster, Change::default()).await;
+    assert_eq!(cluster.catalog.latest_format(&*cluster.content().await).await.unwrap(), V2, "an empty catalog");
+    let name: Arc<str> = keys::segment_key(0, Timestamp(0), 1).into();
+    cluster.catalog.store().put(&name, object).await.unwrap();
+    let added = Vec::from_iter(directory.sections.into_iter().map(|section| Entry::new(name.clone(), section)));
+    let count = added.len();
+    commit(&cluster, Change { added, ..Change::default() }).await;
+    let rows = async || {
+        let mut rows = cluster.folded().await.concat();
+        rows.sort();
+        rows
+    };
+    let before = rows().await;
+    assert_eq!(formats(&cluster).await, vec![V1; count]);
+    assert_eq!(progress(&cluster.compactor(), "POST", "").await[1..], [0, 0, 0, count as u64]);
+    assert!(formats(&cluster).await.iter().all(|&format| format == V2));
+    assert!(before.len() > 1000 && rows().await == before);
 }
 
 #[tokio::test]
@@ -159,7 +189,7 @@ async fn a_damaged_full_text_index_is_built_again() {
 #[tokio::test]
 async fn a_damaged_directory_of_paths_and_damaged_copies_are_written_again() {
     is_healed_without_a_copy(Column::PATHS).await;
-    is_healed_without_a_copy(Column::COPIES).await;
+    is_healed_without_a_copy(Column::EXTRACTED).await;
 }
 
 async fn is_healed_without_a_copy(column: Column) {

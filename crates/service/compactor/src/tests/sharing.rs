@@ -1,4 +1,4 @@
-//! Several compactors, and several lanes in each.
+//! Several compactors, and several queues in each.
 
 use std::{
     sync::{

@@ -68,7 +68,7 @@ async fn a_size_limit_removes_the_pods_of_the_days_before_its_cutoff() {
     record(&site, day(1), 0).await;
     site.cluster.limits.lock().retention_size = ByteSize(bytes * 5 / 8);
     let compactor = site.cluster.compactor_with(true);
-    // The lanes of one round run side by side, so only the second is sure to see the cutoff.
+    // The queues of one round run side by side, so only the second is sure to see the cutoff.
     compactor.run_now().await.unwrap();
     compactor.run_now().await.unwrap();
     assert_eq!(stored(&site, day(3)).await, (1, 300, 1));

@@ -1,10 +1,10 @@
-//! Cache of the decoded shapes of pages. Sections never change, so neither do these.
+//! Cache of the decoded descriptions and path indexes of pages. Sections never change, so neither do these.
 
 use std::{fmt, sync::Arc};
 
 use quick_cache::sync::Cache;
 use skald_memory::{Shrinkable, UseMark};
-use skald_segment::{DescriptionCache, PageDescription};
+use skald_segment::{DecodedPart, PartCache};
 
 use super::{ContentHash, MEMORY_PART};
 
@@ -13,15 +13,16 @@ const BYTES_MAX: u64 = 96 << 20;
 /// Estimated number of pages, for sizing the cache.
 const COUNT_ESTIMATE: usize = 2048;
 
-type Key = (ContentHash, u32);
-type Entry = (Arc<PageDescription>, Arc<UseMark>);
+type Key = (ContentHash, u64);
+/// A part, its memory, and whether it was used.
+type Entry = (DecodedPart, usize, Arc<UseMark>);
 
 #[derive(Clone)]
 struct ByMemory;
 
 impl quick_cache::Weighter<Key, Entry> for ByMemory {
-    fn weight(&self, _: &Key, (description, _): &Entry) -> u64 {
-        (size_of::<(Key, PageDescription)>() + description.heap_bytes()) as u64
+    fn weight(&self, _: &Key, (_, heap_bytes, _): &Entry) -> u64 {
+        (size_of::<(Key, Entry)>() + heap_bytes) as u64
     }
 }
 
@@ -43,20 +44,20 @@ impl Descriptions {
         Self { entries: Arc::new(Cache::with_weighter(COUNT_ESTIMATE, bytes_max, ByMemory)), bytes_max }
     }
 
-    pub(crate) fn of(&self, section: ContentHash) -> Arc<dyn DescriptionCache> {
+    pub(crate) fn of(&self, section: ContentHash) -> Arc<dyn PartCache> {
         Arc::new(OfSection { entries: self.entries.clone(), section })
     }
 }
 
-impl DescriptionCache for OfSection {
-    fn get(&self, page: u32) -> Option<Arc<PageDescription>> {
-        let (description, mark) = self.entries.get(&(self.section, page))?;
+impl PartCache for OfSection {
+    fn get(&self, key: u64) -> Option<DecodedPart> {
+        let (part, _, mark) = self.entries.get(&(self.section, key))?;
         mark.set();
-        Some(description)
+        Some(part)
     }
 
-    fn insert(&self, page: u32, description: &Arc<PageDescription>) {
-        self.entries.insert((self.section, page), (description.clone(), Arc::default()));
+    fn insert(&self, key: u64, part: DecodedPart, heap_bytes: usize) {
+        self.entries.insert((self.section, key), (part, heap_bytes, Arc::default()));
     }
 }
 
@@ -80,6 +81,6 @@ impl Shrinkable for Descriptions {
     }
 
     fn evict_unused(&self) {
-        self.entries.retain(|_, (_, mark)| mark.take());
+        self.entries.retain(|_, (.., mark)| mark.take());
     }
 }

@@ -67,8 +67,8 @@ pub(crate) struct Storage {
     pub(crate) excluded: HashSet<String>,
     /// Whether ingesters may offer memory sections in place of rows. Cleared after [`Failure::SectionGone`].
     pub(crate) takes_sections: bool,
-    /// Whether only the columns that a dry run names are fetched. Cleared once it has missed one.
-    pub(crate) trusts_dry_runs: bool,
+    /// Whether only the columns that plans name are fetched. Cleared once a plan has missed one.
+    pub(crate) trusts_plans: bool,
     /// Objects on which earlier attempts have failed.
     pub(crate) unreadable: Vec<pb::UnreadableObject>,
 }

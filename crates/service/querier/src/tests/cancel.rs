@@ -43,7 +43,7 @@ pub(super) fn storage(world: &World) -> Storage {
         deletions: Arc::default(),
         excluded: Default::default(),
         takes_sections: true,
-        trusts_dry_runs: true,
+        trusts_plans: true,
         unreadable: Vec::new(),
     }
 }

@@ -1,4 +1,4 @@
-//! Format 2 finds the fields that the lines have and that format 1 finds, although its shapes hide more.
+//! Format 2 finds the fields that the lines have, although its shapes hide some.
 
 use skald_model::SegmentFormat;
 use skald_wire::pb::{self, survey_task::Question};
@@ -69,7 +69,7 @@ fn names(outcome: &pb::SurveyOutcome) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn format_2_finds_the_fields_of_the_lines_and_of_format_1() {
+async fn format_2_finds_the_fields_of_the_lines() {
     let cases: [(Generator, &[&str]); 5] = [
         (request, &["kind"]),
         (prose, &["bab", "a"]),
@@ -80,7 +80,7 @@ async fn format_2_finds_the_fields_of_the_lines_and_of_format_1() {
     for (line, listed) in cases {
         let rows = || (0..ROWS).map(|i| row_of("a", i, line));
         let lines = world(SegmentFormat::V1, Location::Memory(0), rows()).await;
-        let format_1 = world(SegmentFormat::V1, Location::Folded, rows()).await;
+        let text = world(SegmentFormat::V1, Location::Folded, rows()).await;
         let format_2 = world(SegmentFormat::V2, Location::Folded, rows()).await;
         for name in listed.iter().copied().map(Some).chain([None]) {
             // A list that is cut off would depend on the order in which the values are met.
@@ -94,7 +94,7 @@ async fn format_2_finds_the_fields_of_the_lines_and_of_format_1() {
 
         // This budget covers all pages, but not the parsing of all lines.
         let thinned = pb::SurveyTask { bytes_max: 1 << 20, ..task(ALL, None) };
-        let (before, after) = (survey(&format_1, &thinned).await.0, survey(&format_2, &thinned).await.0);
+        let (before, after) = (survey(&text, &thinned).await.0, survey(&format_2, &thinned).await.0);
         let lost: Vec<&str> = names(&before).into_iter().filter(|name| !names(&after).contains(name)).collect();
         assert!(lost.is_empty(), "{lost:?}");
     }

@@ -350,7 +350,7 @@ impl World {
     pub(super) async fn send(&self, request: pb::ExecuteRequest) -> pb::TaskOutcome {
         let Executor { metrics, fetcher, .. } = &*self.executor;
         let outcome = self.executor.execute(request.clone(), Default::default()).await;
-        assert!(metrics.missed_columns.get() == 0 || fetcher.misses_columns, "a dry run missed a column: {request:?}");
+        assert!(metrics.missed_columns.get() == 0 || fetcher.misses_columns, "a plan missed a column: {request:?}");
         outcome
     }
 }

@@ -76,7 +76,7 @@ async fn worlds() -> (World, [World; 3]) {
     (only(Location::Memory(0)).await, [only(Location::Flushed(0)).await, only(Location::Folded).await, mixed])
 }
 
-in_both_formats!(columns_text_and_memory_give_the_same_answer);
+#[tokio::test]
 async fn columns_text_and_memory_give_the_same_answer() {
     let (in_memory, others) = worlds().await;
     let end = WINDOW + 175 * MINUTE;

@@ -1,4 +1,4 @@
-//! A column that the dry run has missed makes a task slower, and does not fail it.
+//! A column that a plan has missed makes a task slower, and does not fail it.
 
 use skald_wire::pb;
 

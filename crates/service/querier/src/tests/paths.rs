@@ -1,4 +1,4 @@
-//! Counts by a nested field come from directories of paths, wherever the rows are.
+//! Counts by a nested field come from path indexes, wherever the rows are.
 
 use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
 
@@ -39,7 +39,7 @@ async fn pages_by_paths(world: &World) -> Vec<u64> {
 }
 
 #[tokio::test]
-async fn folded_flushed_and_memory_sections_have_directories() {
+async fn folded_flushed_and_memory_sections_have_path_indexes() {
     assert_eq!(pages_by_paths(&world(|_| Location::Folded).await).await, [1; 3]);
     assert_eq!(pages_by_paths(&world(|_| Location::Flushed(0)).await).await, [1; 3]);
     let in_memory = world(|i| Location::Memory(usize::from(i > 1000))).await;
@@ -48,7 +48,7 @@ async fn folded_flushed_and_memory_sections_have_directories() {
 }
 
 #[tokio::test]
-async fn a_pending_delete_request_hides_the_copies_of_its_rows() {
+async fn a_pending_delete_request_hides_the_extracted_columns_of_its_rows() {
     let world = world(|_| Location::Folded).await;
     world.delete("{app=`a`} |= `team`", WINDOW, WINDOW + 2000 * SECOND);
     assert_eq!(pages_by_paths(&world).await, [0; 3]);

@@ -78,16 +78,16 @@ impl RangeState {
             encoder,
             ..
         } = self;
-        let view = program.view(rows, run);
-        let hashes_rows = matches!(series, SeriesTable::Hashed(_)) && HashedSeries::takes_rows(&view, &program.names);
+        let base = program.base_labels(rows, run);
+        let hashes_rows = matches!(series, SeriesTable::Hashed(_)) && HashedSeries::takes_rows(&base, &program.names);
         // Series of the previous row. Under `without`, its key is in `previous`.
         let mut number = None;
-        program.run(rows, &view, &run.selected, |passed| {
-            let Passed { row, view, line, labels, names } = passed;
+        program.run(rows, &base, &run.selected, |passed| {
+            let Passed { row, base, line, labels, names } = passed;
             let value = match &*kind {
                 SampleKind::Line => 1.0,
                 SampleKind::LineBytes => line.len() as f64,
-                SampleKind::Unwrapped(unwrap) => match unwrap.value(view, labels) {
+                SampleKind::Unwrapped(unwrap) => match unwrap.value(base, labels) {
                     Some(value) => value,
                     None => return Ok(()),
                 },
@@ -108,14 +108,14 @@ impl RangeState {
             if let Some(error) = labels.error()
                 && !*keeps_errors
             {
-                let series = labels.build(view, names, builder, &[]);
+                let series = labels.build(base, names, builder, &[]);
                 return Err(QueryError::Pipeline { kind: error.to_owned(), series });
             }
             let without = match (&*keying, &mut *series) {
                 (Keying::By(list), SeriesTable::Labelled(series)) => {
                     encoder.clear();
                     for &name in list {
-                        let value = labels.get(view, name).unwrap_or_default();
+                        let value = labels.get(base, name).unwrap_or_default();
                         match value.is_ascii() {
                             true => encoder.push(names.text(name).as_bytes(), value),
                             false => encoder.push(names.text(name).as_bytes(), text(value).as_bytes()),
@@ -131,13 +131,13 @@ impl RangeState {
                 }
                 (Keying::By(_), SeriesTable::Hashed(_)) => unreachable!("only series with all labels are hashed"),
                 (Keying::Without(list), SeriesTable::Hashed(hashed)) if hashes_rows => {
-                    let found = hashed.number_of_row(labels, view, names, list, account)?;
+                    let found = hashed.number_of_row(labels, base, names, list, account)?;
                     return account.add(add(found));
                 }
                 (Keying::Without(list), _) => list,
             };
             key.clear();
-            labels.identity(view, without, key);
+            labels.identity(base, without, key);
             if let Some(number) = number
                 && *key == *previous
             {
@@ -146,7 +146,7 @@ impl RangeState {
             let found = match identities.series(key) {
                 Some(number) => number,
                 None => {
-                    let number = series.number(&labels.build(view, names, builder, without), account)?;
+                    let number = series.number(&labels.build(base, names, builder, without), account)?;
                     identities.insert(key, number, account)?;
                     number
                 }

@@ -81,7 +81,7 @@ impl Pass {
             self.position = position;
             self.stage(stage, &stages[..position])?;
         }
-        // The probe cannot tell the labels of `fields` from those of other parsers.
+        // The probe cannot tell the labels of `fields` from the labels of other parsers.
         let is_alone = self.plan.parsers.len() == 1 && self.plan.others.is_none();
         let is_unknown =
             |parser: &Parser| matches!(parser.stage, Stage::Fields(_)) && !(is_alone && parser.input == Input::Stored);
@@ -222,7 +222,7 @@ impl Pass {
         if label_names::is_reserved(name) {
             return;
         }
-        // The value in a column may be that of a later parser, which this filter never sees.
+        // The value in a column may belong to a later parser, which this filter never sees.
         let is_required = is_required && !self.is_parsed_later(name);
         if self.plan.others == Some(Role::Hashed) && !self.plan.labels.contains_key(name) {
             self.label(name).role = Some(Role::HashedAndTested);
@@ -319,7 +319,7 @@ impl Pass {
             self.label(name).role = None;
             take_test(&mut self.plan.label_tests, name);
         } else if matches!(self.label(name).role, Some(Role::Line | Role::Keyed)) {
-            // The slots of the removed value must not pass for those of the label that is parsed later.
+            // The slots of the removed value must not pass for the slots of the label that is parsed later.
             self.read(name, Role::Compared);
         }
         self.overwrite(name);

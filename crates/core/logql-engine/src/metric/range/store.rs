@@ -257,29 +257,29 @@ impl<B: Bucket> RangeStore for Store<B> {
             return self.grow(0);
         }
         let (timestamps, groups) = kept_rows(rows, kept);
-        // Row count per group in the current bucket, and the groups that have rows in it.
-        let (mut counts, mut seen) = (vec![0u32; kept.len()], vec![0u32; kept.len() + 1]);
+        // Row counts by group in the current bucket. Neighbouring rows use separate counters, because they are often in the
+        // same group, and each increment of a counter has to wait for the previous one.
+        let mut counts = vec![[0u32; 4]; kept.len()];
         let mut row = 0;
         while let Some(&first) = timestamps.get(row) {
             let Some(bucket) = self.locate(first) else {
                 row += 1;
                 continue;
             };
-            let mut distinct = 0;
-            let rest = timestamps[row..].iter().zip(&groups[row..]);
-            for (_, &group) in rest.take_while(|&(&timestamp, _)| {
-                timestamp == first || timestamp > bucket.after && timestamp <= bucket.until
-            }) {
-                seen[distinct] = group;
-                distinct += usize::from(counts[group as usize] == 0);
-                counts[group as usize] += 1;
-                row += 1;
-            }
-            for &group in &seen[..distinct] {
-                let count = std::mem::take(&mut counts[group as usize]).into();
-                if let Some((series, _)) = kept[group as usize] {
+            let is_inside = |&&time: &&i64| time == first || time > bucket.after && time <= bucket.until;
+            let run = &groups[row..][..timestamps[row..].iter().take_while(is_inside).count()];
+            row += run.len();
+            run.iter().enumerate().for_each(|(at, &group)| counts[group as usize][at % 4] += 1);
+            let mut add = |group: usize| {
+                let count = std::mem::take(&mut counts[group]).iter().sum::<u32>().into();
+                if let Some((series, _)) = kept[group].filter(|_| count > 0) {
                     self.count(series, bucket.id, count, count);
                 }
+            };
+            if run.len() < kept.len() {
+                run.iter().for_each(|&group| add(group as usize));
+            } else {
+                (0..kept.len()).for_each(add);
             }
         }
         self.grow(0)

@@ -1,4 +1,7 @@
 //! The bytes, and the pairs of bytes, that occur in a column of texts. They rule out most columns for most needles.
+//!
+//! Searching a column means fetching and decompressing it. So its head has bitmaps of its unigrams and bigrams. A
+//! column of `GET` and `POST` has no `x`, so it cannot contain `proxy`.
 
 use skald_model::{ByteSet, varint::Reader};
 
@@ -89,7 +92,7 @@ impl<'a> Alphabet<'a> {
         self.exact_bytes().in_any_case()
     }
 
-    /// Returns those bytes in the case in which they occur.
+    /// Returns the bytes of the column in the case in which they occur.
     #[inline]
     pub(crate) fn exact_bytes(self) -> ByteSet {
         let stored = ByteSet { ascii: u128::from_le_bytes(self.ascii), has_others: self.is_beyond_ascii() };

@@ -103,7 +103,7 @@ impl LoadedColumn {
         }
     }
 
-    /// Returns value `at` if it is stored as it is printed. `head` is that of the page.
+    /// Returns value `at` if it is stored as it is printed. `head` is the page's head.
     #[inline]
     pub(crate) fn text<'v>(&'v self, at: usize, head: &'v [u8]) -> Option<&'v [u8]> {
         match self {
@@ -135,7 +135,7 @@ impl LoadedColumn {
         }
     }
 
-    /// Appends value `at`. `timestamp` is that of its row, and `head` that of the page.
+    /// Appends value `at`. `timestamp` is the time of its row, and `head` is the page's head.
     #[inline(always)]
     pub(crate) fn write(&self, at: usize, timestamp: i64, head: &[u8], out: &mut OutputBuffer) -> Option<()> {
         match self {

@@ -34,7 +34,7 @@ pub(crate) enum ColumnHead<'a> {
         texts: Entries<'a>,
         codes: Payload<'a>,
     },
-    /// A `width` other than 0 is that of numbers with leading zeros. All numbers lie in `bounds`.
+    /// `width` is the number of digits if there are leading zeros, and otherwise 0. All numbers lie in `bounds`.
     Numbers {
         prefix: HeadText,
         suffix: HeadText,

@@ -52,7 +52,7 @@ pub(crate) struct TimeFormat {
 
 impl TimeFormat {
     /// Detects the format of the instant at the start of `text`, and returns it with the instant's length. `timestamp`
-    /// is that of the row.
+    /// is the time of the row.
     pub(crate) fn of(text: &[u8], timestamp: i64) -> Option<(Self, usize)> {
         let numeric = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
         // Seconds, milliseconds, microseconds or nanoseconds since the epoch.

@@ -102,7 +102,7 @@ impl<'a> Integers<'a> {
         Ok(codes.into_iter().map(|code| code as u16).collect())
     }
 
-    /// Decodes `count` integers. Given ascending `positions`, those at all others may be wrong.
+    /// Decodes `count` integers. Given ascending `positions`, the integers at all other positions may be wrong.
     pub(super) fn load(
         &self,
         payloads: &mut Payloads,

@@ -1,6 +1,8 @@
-//! Integers in bit-packed blocks, so that any row can be decoded without those before it.
+//! Integers in bit-packed blocks, so that any row can be decoded without the rows before it.
 //!
-//! A block stores its minimum, then each number's offset from it in as many bits as the largest offset needs.
+//! This is frame-of-reference encoding. A block stores its minimum, then each number's offset from it in as many bits
+//! as the largest offset needs. So 200, 204 and 201 become the minimum 200 and the offsets 0, 4 and 1, in three bits
+//! each.
 
 use skald_model::varint::{self, Reader};
 

@@ -1,7 +1,7 @@
 //! Payloads: the stored bytes of columns.
 //!
 //! The head of a page locates each payload in the page's chunk, so payloads can be read individually. Short ones are
-//! inlined in the head. In format 2, all those of a column lie in one of several chunks, which has the checksum.
+//! inlined in the head. In format 2, all payloads of a column lie in one of several chunks, which has the checksum.
 
 use std::{collections::BTreeMap, ops::Range};
 

@@ -1,4 +1,4 @@
-//! The directory that follows from the shapes of a page. It is the same for every query, and the writer stores a part of it.
+//! The path index that follows from the shapes of a page. It is the same for every query, and the writer stores a part of it.
 
 use std::{ops::Range, sync::OnceLock};
 
@@ -15,7 +15,7 @@ use crate::columns::{
     WHOLE_LINE,
     ending::Ending,
     page_head::{ColumnSizes, PageHead},
-    path_tree::{DerivedDirectory, Path, Value},
+    path_tree::{DerivedPathIndex, Path, Value},
     shapes::{MARK, Shape},
 };
 
@@ -37,15 +37,15 @@ pub(crate) struct Entry<'a> {
     pub(crate) codes: Vec<u16>,
 }
 
-impl DerivedDirectory {
+impl DerivedPathIndex {
     fn of(head: &PageHead<'_>) -> Self {
         let mut parser = Parser::default();
-        parser.directory.values.reserve(head.slot_columns.all().len());
+        parser.path_index.values.reserve(head.slot_columns.all().len());
         for code in 0..head.shapes.len() {
             let syntax = head.shape(code).map_or(Syntax::Unknown, |shape| parser.shape(&shape, code as u16));
-            parser.directory.syntaxes.push(syntax);
+            parser.path_index.syntaxes.push(syntax);
         }
-        parser.directory
+        parser.path_index
     }
 
     /// Returns the values of a path, the last first.
@@ -163,14 +163,14 @@ impl PageHead<'_> {
     /// Looks up the `wanted` paths in the shapes. Returns `None` if they take too much memory.
     pub(crate) fn look_up(&self, wanted: &WantedPaths) -> Option<Lookup> {
         let own = OnceLock::new();
-        self.fields.paths.unwrap_or(&own).get_or_init(|| DerivedDirectory::of(self)).look_up(self, wanted)
+        self.fields.paths.unwrap_or(&own).get_or_init(|| DerivedPathIndex::of(self)).look_up(self, wanted)
     }
 }
 
 /// The paths and the columns of a page, for the writer of its path index.
 pub(crate) struct PageOutline<'p, 'a> {
     head: &'p PageHead<'a>,
-    directory: DerivedDirectory,
+    path_index: DerivedPathIndex,
     /// The number of rows with each code.
     code_rows: &'p [usize],
     sizes: ColumnSizes,
@@ -178,25 +178,25 @@ pub(crate) struct PageOutline<'p, 'a> {
 
 impl<'p, 'a> PageOutline<'p, 'a> {
     pub(crate) fn of(head: &'p PageHead<'a>, code_rows: &'p [usize]) -> Self {
-        Self { head, directory: DerivedDirectory::of(head), code_rows, sizes: head.column_sizes(code_rows) }
+        Self { head, path_index: DerivedPathIndex::of(head), code_rows, sizes: head.column_sizes(code_rows) }
     }
 
     /// Returns the syntax of each code.
     pub(crate) fn syntaxes(&self) -> &[Syntax] {
-        &self.directory.syntaxes
+        &self.path_index.syntaxes
     }
 
     /// Returns each path in turn: its parent, its key, and whether it is the key of a pair.
     pub(crate) fn paths(&self) -> impl Iterator<Item = (u32, &[u8], bool)> {
-        let paths = self.directory.paths.iter();
+        let paths = self.path_index.paths.iter();
         paths.map(|path| (if path.parent == PAIRS { ROOT } else { path.parent }, &*path.key, path.parent == PAIRS))
     }
 
     /// Returns the values of a path, and whether it has any [`ValueType::Object`] besides.
     pub(crate) fn entries(&self, path: usize) -> (Vec<Entry<'p>>, bool) {
         let is_object = |value: &Value| value.value_type == ValueType::Object;
-        let entries = self.directory.entries(self.head, path, |value| !is_object(value));
-        (entries, self.directory.values_of(path).any(is_object))
+        let entries = self.path_index.entries(self.head, path, |value| !is_object(value));
+        (entries, self.path_index.values_of(path).any(is_object))
     }
 
     /// Returns a column that has a cell in exactly the rows of an `entry`, or needs none.
@@ -216,7 +216,7 @@ impl<'p, 'a> PageOutline<'p, 'a> {
 
 #[derive(Default)]
 struct Parser<'a> {
-    directory: DerivedDirectory,
+    path_index: DerivedPathIndex,
     /// The numbers of paths, by their parents and keys.
     numbers: HashMap<(u32, &'a [u8]), u32>,
     /// For each path, the one that came next in its last shape.
@@ -247,7 +247,7 @@ impl<'a> Parser<'a> {
             let is_plain = text.starts_with(b"{") && escapes::are_valid(&self.masked);
             is_plain.then(|| self.object(text, 0, ROOT, 0)).flatten().map_or(Syntax::Unknown, |_| Syntax::Json)
         };
-        let DerivedDirectory { paths, values, .. } = &mut self.directory;
+        let DerivedPathIndex { paths, values, .. } = &mut self.path_index;
         for (path, at, value_type) in self.found.drain(..).filter(|_| matches!(syntax, Syntax::Json | Syntax::Logfmt)) {
             let previous = std::mem::replace(&mut paths[path as usize].last_value, values.len() as u32);
             let text = (place.start + at.start) as u32..(place.start + at.end) as u32;
@@ -312,7 +312,7 @@ impl<'a> Parser<'a> {
     /// Returns the number of a path, or `None` if its `key` has a slot.
     fn path(&mut self, parent: u32, key: &'a [u8]) -> Option<u32> {
         // Shapes share most of their runs of keys, so a comparison usually saves the hash.
-        let paths = &mut self.directory.paths;
+        let paths = &mut self.path_index.paths;
         let expected = self.successors.get(self.previous as usize).copied().unwrap_or(NO_VALUE);
         if paths.get(expected as usize).is_some_and(|path| path.parent == parent && *path.key == *key) {
             self.previous = expected;

@@ -16,11 +16,11 @@ struct Candidate {
     done: usize,
 }
 
-/// The comparison of one directory with one query.
+/// The comparison of one path index with one query.
 pub(super) struct Matching<'w> {
     wanted: &'w [(Wanted, u64)],
     candidates: Vec<Candidate>,
-    /// The candidates of an outermost object, and those of a line of `logfmt`.
+    /// The candidates of an outermost object, and the candidates of a line of `logfmt`.
     pub(super) of_json: Candidates,
     pub(super) of_pairs: Candidates,
     unescaped: Vec<u8>,

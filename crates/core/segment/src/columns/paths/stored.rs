@@ -1,8 +1,8 @@
-//! Reads the directory that a page stores. `docs/format/paths.md` specifies it.
+//! Reads the path index that a page stores. `docs/format/paths.md` specifies it.
 //!
 //! The tree of paths is read first. Only the blocks with the entries of wanted paths are decompressed.
 
-use std::ops::Range;
+use std::{ops::Range, sync::OnceLock};
 
 use bytes::Bytes;
 use skald_model::{WantedPaths, varint::Reader};
@@ -18,22 +18,22 @@ use crate::{
     object::page::Column,
 };
 use format::{
-    ANY_PAIRS, COPIES, HAS_OBJECTS, HAS_OMITTED, HAS_POOL, HAS_PRESENCE, HAS_UNLISTED_ARRAYS, HAS_UNLISTED_SCALARS,
+    ANY_PAIRS, EXTRACTED, HAS_OBJECTS, HAS_OMITTED, HAS_POOL, HAS_PRESENCE, HAS_UNLISTED_ARRAYS, HAS_UNLISTED_SCALARS,
     HAS_WHOLE_LINES, IS_PAIR, PAYLOADS, VERSION,
 };
 
 /// The numbers of the format.
 pub(crate) mod format {
-    /// A reader ignores a directory of another version.
+    /// A reader ignores a path index of another version.
     pub(crate) const VERSION: u8 = 1;
 
-    /// Flags of a directory.
+    /// Flags of a path index.
     pub(crate) const HAS_WHOLE_LINES: u8 = 1;
     pub(crate) const HAS_POOL: u8 = 2;
     /// The words before `=` in lines of JSON are not listed.
     pub(crate) const ANY_PAIRS: u8 = 4;
 
-    /// Flags of a path. The directory has the last one for the paths without a parent.
+    /// Flags of a path. The path index has the last one for the paths without a parent.
     pub(crate) const IS_PAIR: u8 = 1;
     pub(crate) const HAS_OBJECTS: u8 = 2;
     pub(crate) const HAS_UNLISTED_SCALARS: u8 = 4;
@@ -44,13 +44,13 @@ pub(crate) mod format {
     /// Flag of an entry, beside its type.
     pub(crate) const HAS_PRESENCE: u8 = 4;
 
-    /// The chunk of a column: 0 for none, this for the copies, and from the next on the payloads.
-    pub(crate) const COPIES: u64 = 1;
+    /// The chunk of a column: 0 for none, this for the extracted columns, and from the next on the payloads.
+    pub(crate) const EXTRACTED: u64 = 1;
     pub(crate) const PAYLOADS: u64 = 2;
 }
 
-const MALFORMED: Fault = Fault::Malformed("directory of paths");
-/// Size limit of all parts of a directory, decompressed.
+const MALFORMED: Fault = Fault::Malformed("path index");
+/// Size limit of all parts of a path index, decompressed.
 const RAW_BYTES_MAX: u64 = 16 << 20;
 
 /// One compressed part.
@@ -58,10 +58,11 @@ struct Compressed {
     codec: u8,
     raw_len: u64,
     stored: Bytes,
+    content: OnceLock<Bytes>,
 }
 
-/// A directory whose tree is decompressed.
-pub(crate) struct StoredDirectory {
+/// A path index whose tree is decompressed.
+pub(crate) struct StoredPathIndex {
     pub(crate) flags: u8,
     /// By code.
     pub(crate) syntaxes: Vec<Syntax>,
@@ -69,7 +70,10 @@ pub(crate) struct StoredDirectory {
     /// The words before `=` in lines of JSON, each after its length.
     pair_words: Bytes,
     tree: Bytes,
-    blocks: Vec<Compressed>,
+    /// Each with its end in all blocks.
+    blocks: Vec<(u64, Compressed)>,
+    /// Its memory once all blocks are decompressed.
+    pub(crate) heap_bytes: usize,
 }
 
 /// One path of the tree.
@@ -81,12 +85,11 @@ pub(crate) struct Node<'t> {
     pub(crate) entries: Range<u64>,
 }
 
-/// The block that was decompressed last, and its start in all blocks.
-pub(crate) type OpenBlock = Option<(u64, Bytes)>;
-
-impl StoredDirectory {
+impl StoredPathIndex {
     /// Decodes the bytes of its chunk. Returns `None` for a later version.
     pub(crate) fn decode(chunk: &Bytes) -> Result<Option<Self>, Fault> {
+        // The index may be cached, and a slice would keep a whole block of fetched bytes.
+        let chunk = &Bytes::copy_from_slice(chunk);
         let mut reader = Reader::new(chunk);
         if reader.u8().ok_or(MALFORMED)? != VERSION {
             return Ok(None);
@@ -98,11 +101,17 @@ impl StoredDirectory {
             budget = budget.checked_sub(part.raw_len).ok_or(MALFORMED)?;
             parts.push(part);
         }
-        let first = parts.first().ok_or(MALFORMED)?.content()?;
-        Self::take(&first, parts.split_off(1)).ok_or(MALFORMED).map(Some)
+        let heap_bytes = chunk.len() + (RAW_BYTES_MAX - budget) as usize + size_of_val(&parts[..]) + SHAPES_MAX;
+        let first = parts.first().ok_or(MALFORMED)?.content()?.clone();
+        let mut end = 0;
+        let blocks = parts.into_iter().skip(1).map(|block| {
+            end += block.raw_len;
+            (end, block)
+        });
+        Self::take(&first, blocks.collect(), heap_bytes).ok_or(MALFORMED).map(Some)
     }
 
-    fn take(first: &Bytes, blocks: Vec<Compressed>) -> Option<Self> {
+    fn take(first: &Bytes, blocks: Vec<(u64, Compressed)>, heap_bytes: usize) -> Option<Self> {
         let mut reader = Reader::new(first);
         let flags = reader.u8()?;
         let of_shapes = reader.bytes().filter(|shapes| (1..=SHAPES_MAX).contains(&shapes.len()))?;
@@ -115,15 +124,17 @@ impl StoredDirectory {
         let pool = if flags & HAS_POOL != 0 { Some(take_column(&mut reader, first)?) } else { None };
         let pair_words = first.slice_ref(reader.bytes()?);
         let common = CommonColumns { code_count: syntaxes.len(), codes, whole_lines, pool };
-        Some(Self { flags, syntaxes, common, pair_words, tree: first.slice(reader.position()..), blocks })
+        Some(Self { flags, syntaxes, common, pair_words, tree: first.slice(reader.position()..), blocks, heap_bytes })
     }
 
-    /// Returns the paths, each before those below it. A malformed one is the last.
+    /// Returns the paths, each before the paths below it. A malformed path is the last.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = Result<Node<'_>, Fault>> {
         let mut reader = Reader::new(&self.tree);
         let mut end = 0u64;
         std::iter::from_fn(move || {
-            (reader.remaining() > 0).then_some(())?;
+            if reader.remaining() == 0 {
+                return None;
+            }
             let mut take = || {
                 let (depth, flags, key) = (reader.u8()?.into(), reader.u8()?, reader.bytes()?);
                 let entries = end..end.checked_add(reader.u64()?)?;
@@ -153,7 +164,6 @@ impl StoredDirectory {
         let mut labels_of_codes = vec![0; self.syntaxes.len()];
         // The keys and the candidates of the current path and its parents, as far as they have any.
         let (mut keys, mut open): (Vec<&[u8]>, Vec<Candidates>) = Default::default();
-        let mut block = None;
         for node in self.nodes() {
             let node = node?;
             if node.depth > open.len() {
@@ -185,7 +195,7 @@ impl StoredDirectory {
             }
             matching.complete(&candidates).for_each(|number| is_listed[number] = true);
             let first = members.len();
-            self.add_members(&node, &keys, &mut block, |value| labels_of(value) != 0, &mut members)?;
+            self.add_members(&node, &keys, |value| labels_of(value) != 0, &mut members)?;
             // A row has at most one member of a path. Of two paths that give one label, the order in the line decides.
             let codes = || members[first..].iter().flat_map(|member| &member.codes).map(|&it| usize::from(it));
             if codes().any(|code| labels_of_codes[code] & labels != 0) {
@@ -217,11 +227,10 @@ impl StoredDirectory {
         &self,
         node: &Node<'_>,
         keys: &[&[u8]],
-        block: &mut OpenBlock,
         is_shown: impl Fn(ValueType) -> bool,
         members: &mut Vec<Member>,
     ) -> Result<(), Fault> {
-        let entries = self.entries(&node.entries, block)?;
+        let entries = self.entries(&node.entries)?;
         let mut reader = Reader::new(&entries);
         let mut bytes: usize = members.iter().map(Member::heap_bytes).sum();
         while reader.remaining() > 0 {
@@ -239,29 +248,29 @@ impl StoredDirectory {
     }
 
     /// Returns the bytes at `place`, which must lie within one block.
-    fn entries(&self, place: &Range<u64>, block: &mut OpenBlock) -> Result<Bytes, Fault> {
-        if block.as_ref().is_none_or(|(start, bytes)| !(*start..start + bytes.len() as u64).contains(&place.start)) {
-            let mut end = 0;
-            let part = self.blocks.iter().find(|part| {
-                end += part.raw_len;
-                place.start < end
-            });
-            let part = part.ok_or(MALFORMED)?;
-            *block = Some((end - part.raw_len, part.content()?));
+    fn entries(&self, place: &Range<u64>) -> Result<Bytes, Fault> {
+        let number = self.blocks.partition_point(|(end, _)| *end <= place.start);
+        let (end, block) = self.blocks.get(number).ok_or(MALFORMED)?;
+        let (start, content) = (end - block.raw_len, block.content()?);
+        if place.end - start > content.len() as u64 {
+            return Err(MALFORMED);
         }
-        let (start, bytes) =
-            block.as_ref().filter(|(start, it)| place.end - start <= it.len() as u64).ok_or(MALFORMED)?;
-        Ok(bytes.slice((place.start - start) as usize..(place.end - start) as usize))
+        Ok(content.slice((place.start - start) as usize..(place.end - start) as usize))
     }
 }
 
 impl Compressed {
     fn take(reader: &mut Reader<'_>, chunk: &Bytes) -> Option<Self> {
-        Some(Self { codec: reader.u8()?, raw_len: reader.u64()?, stored: chunk.slice_ref(reader.bytes()?) })
+        let (codec, raw_len) = (reader.u8()?, reader.u64()?);
+        Some(Self { codec, raw_len, stored: chunk.slice_ref(reader.bytes()?), content: OnceLock::new() })
     }
 
-    fn content(&self) -> Result<Bytes, Fault> {
-        codec::decompress(self.codec, &self.stored, self.raw_len)
+    fn content(&self) -> Result<&Bytes, Fault> {
+        if let Some(content) = self.content.get() {
+            return Ok(content);
+        }
+        let content = codec::decompress(self.codec, &self.stored, self.raw_len)?;
+        Ok(self.content.get_or_init(|| content))
     }
 }
 
@@ -299,7 +308,7 @@ fn take_codes(reader: &mut Reader<'_>, end: usize) -> Option<Vec<u16>> {
 fn take_column(reader: &mut Reader<'_>, bytes: &Bytes) -> Option<Located> {
     let chunk = match reader.u64()? {
         0 => None,
-        COPIES => Some(Column::COPIES),
+        EXTRACTED => Some(Column::EXTRACTED),
         number => Some(Column::Payload(u32::try_from(number - PAYLOADS).ok()?)),
     };
     let (offset, in_pool) = (reader.u32()?, reader.u32()? as usize);

@@ -1,4 +1,6 @@
 //! Assigns codes to the distinct values of a column. Hot path: it sees every value of every folded line.
+//!
+//! This is dictionary encoding: `GET`, `PUT`, `GET` become the dictionary `GET`, `PUT` and the codes 0, 1, 0.
 
 use hashbrown::{HashMap, HashTable};
 use xxhash_rust::xxh3::xxh3_64;
@@ -78,7 +80,7 @@ impl<'a> Distinct<'a> {
     }
 }
 
-/// Values that are counted before [`ManyDistinct`] gives up on those that hardly repeat.
+/// Values that are counted before [`ManyDistinct`] gives up on a column whose values hardly repeat.
 const TRIAL_VALUES: usize = 1024;
 
 /// Up to 65 535 values, numbered in order of first appearance, and the code of each occurrence.

@@ -195,7 +195,7 @@ fn fill(
 }
 
 fn print_hex(out: &mut Vec<u8>, bytes: &[u8]) {
-    // Computed digits are vectorised, unlike those from a table.
+    // Computed digits are vectorised, unlike digits from a table.
     let digit = |half: u8| half + if half < 10 { b'0' } else { b'a' - 10 };
     let start = out.len();
     out.resize(start + 2 * bytes.len(), 0);

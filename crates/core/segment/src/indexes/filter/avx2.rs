@@ -9,7 +9,7 @@ use std::arch::x86_64::{
 use skald_model::{ColumnBuilder, masks::Block};
 
 use super::{
-    blocks::{self, Classes, Lanes, PageSink, REACH},
+    blocks::{self, Classes, PageSink, REACH, Simd},
     grams::{GRAM_OF_PAIR, PAIR_FACTOR},
 };
 
@@ -34,7 +34,7 @@ impl Avx2 {
     }
 }
 
-impl Lanes for Avx2 {
+impl Simd for Avx2 {
     #[inline(always)]
     fn fold(self, from: &Block, to: &mut Block) -> Classes {
         // SAFETY: `self` exists only where the instructions were detected.
@@ -53,14 +53,14 @@ fn add(avx2: Avx2, sink: &mut impl PageSink, lines: &ColumnBuilder) {
     sink.add_with(lines, avx2);
 }
 
-/// [`Lanes::fold`]. Not inlined, because loops over arrays vectorise best in a function of their own.
+/// [`Simd::fold`]. Not inlined, because loops over arrays vectorise best in a function of their own.
 #[inline(never)]
 #[target_feature(enable = "avx2,bmi1,bmi2,popcnt")]
 fn fold(from: &Block, to: &mut Block) -> Classes {
     blocks::fold(from, to, |bytes| gather(bytes))
 }
 
-/// [`Lanes::chosen_grams`]. Reading the bytes as `u16` gives the pairs at every second position. The windows at even
+/// [`Simd::chosen_grams`]. Reading the bytes as `u16` gives the pairs at every second position. The windows at even
 /// and odd positions therefore form two vectors, and everything stays in registers.
 #[inline]
 #[target_feature(enable = "avx2")]

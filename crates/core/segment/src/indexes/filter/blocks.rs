@@ -1,6 +1,10 @@
-//! Operations on all 64 positions of a block at once.
+//! Classifies all 64 bytes of a block at once.
 //!
-//! They are plain loops over arrays, which the compiler vectorises for the target features of the caller.
+//! Filters are built from every byte of every line, and a branch for each byte would be mispredicted all the time. So
+//! this is vectorised classification, as in simdjson: a block becomes one bit mask for each class of bytes. In `id=7f`,
+//! the mask of digits has only bit 3, and the mask of hexadecimal letters has the bits 1 and 4.
+//!
+//! The operations are plain loops over arrays, which the compiler vectorises for the target features of the caller.
 
 use skald_model::{
     ColumnBuilder,
@@ -10,25 +14,25 @@ use skald_model::{
 use super::grams::{GRAM_OF_PAIR, WINDOW_BYTES, pair_order};
 
 /// The block operations, compiled for a particular instruction set.
-pub(super) trait Lanes: Copy {
+pub(super) trait Simd: Copy {
     /// See [`fold`].
     fn fold(self, from: &Block, to: &mut Block) -> Classes;
     /// See [`chosen_grams`].
     fn chosen_grams(self, bytes: &[u8; REACH], starts: u64) -> u128;
 }
 
-/// Consumes pages of lines with any [`Lanes`].
+/// Consumes pages of lines with any [`Simd`].
 pub(super) trait PageSink {
     /// Adds the next page. Implementations must be `#[inline(always)]`, so that they are compiled with the target
     /// features of the caller.
-    fn add_with(&mut self, lines: &ColumnBuilder, lanes: impl Lanes);
+    fn add_with(&mut self, lines: &ColumnBuilder, simd: impl Simd);
 }
 
 /// The implementation for any processor.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Portable;
 
-impl Lanes for Portable {
+impl Simd for Portable {
     fn fold(self, from: &Block, to: &mut Block) -> Classes {
         fold(from, to, gather)
     }

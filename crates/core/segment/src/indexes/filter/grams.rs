@@ -97,7 +97,7 @@ pub(super) fn short_name(bytes: u64) -> u32 {
     id_key(bytes & u64::from(u32::MAX), 4)
 }
 
-/// Returns the hash of the [`Short::Address`] that begins `text`, if there is one, and then those of its [`Short::Host`].
+/// Returns the hash of the [`Short::Address`] that begins `text`, if there is one, and then the hashes of its [`Short::Host`].
 #[inline(always)]
 pub(super) fn address_grams(text: &[u8]) -> impl Iterator<Item = u32> {
     let digits_at = |at: usize, most: usize| text[at..].iter().take(most).take_while(|it| it.is_ascii_digit()).count();

@@ -1,4 +1,8 @@
 //! A set that deduplicates the keys of a page and sorts them roughly.
+//!
+//! A page has a million keys with many repeats, and a hash set of that size would miss the cache for each. So this is
+//! one pass of a radix sort, and then a bitmap for each bucket. The key `0x12_3456` goes to bucket `0x12`, and is new
+//! if bit `0x3456` is still clear.
 
 /// Number of low key bits that index a bucket's bitmap. The bitmap takes 8 KB and stays in the L1 cache.
 const LOWER_BITS: u32 = 16;

@@ -3,8 +3,8 @@
 use skald_model::LineCondition;
 
 use super::{
-    directory::{FilterDirectory, PageTables, Table},
     grams::{self, Short},
+    header::{FilterHeader, PageTables, Table},
     spellings::Spellings,
     values,
 };
@@ -196,9 +196,9 @@ pub(super) struct Selectivity {
 }
 
 impl Selectivity {
-    pub(super) fn new(directory: &FilterDirectory, pages: &[PageRead]) -> Self {
-        let mut tables = pages.iter().filter_map(|page| directory.pages.get(page.page as usize));
-        let bits = SPARE_BITS + directory.pages.len().max(1).ilog2() as usize;
+    pub(super) fn new(header: &FilterHeader, pages: &[PageRead]) -> Self {
+        let mut tables = pages.iter().filter_map(|page| header.pages.get(page.page as usize));
+        let bits = SPARE_BITS + header.pages.len().max(1).ilog2() as usize;
         let has_all_ids = tables.all(|tables| tables.ids.bits > 0 && tables.keeps(u32::MAX));
         Self { bits, ids_alone_from: has_all_ids.then_some(bits) }
     }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use skald_model::LineCondition;
 
 use super::{
-    directory::{FilterDirectory, StripeShare, Table},
+    header::{FilterHeader, StripeShare, Table},
     needles::{KeyTest, Selectivity},
     ribbon::{Position, TableSize},
 };
@@ -32,7 +32,7 @@ pub struct FilterPlan {
     section: SectionKey,
     /// The start of the section's data in the object.
     base: u64,
-    directory: Arc<FilterDirectory>,
+    header: Arc<FilterHeader>,
     test: KeyTest,
     /// The candidate pages.
     pages: Vec<u32>,
@@ -55,7 +55,7 @@ pub(crate) struct FilteredSection<'a, F> {
     pub(crate) key: &'a SectionKey,
     /// Offset of the section's data in the object.
     pub(crate) data_offset: u64,
-    pub(crate) directory: Arc<FilterDirectory>,
+    pub(crate) header: Arc<FilterHeader>,
     /// Maps the name of a metadata key to its number.
     pub(crate) key_number: F,
 }
@@ -78,9 +78,9 @@ impl FilterPlan {
         metadata: &[(&str, &str)],
         pages: &[PageRead],
     ) -> Option<Self> {
-        let directory = section.directory;
-        let column = |name: &str| (section.key_number)(name).filter(|_| directory.value_bytes() > 0);
-        let test = KeyTest::new(condition, &Selectivity::new(&directory, pages)).with_values(metadata, column);
+        let header = section.header;
+        let column = |name: &str| (section.key_number)(name).filter(|_| header.value_bytes() > 0);
+        let test = KeyTest::new(condition, &Selectivity::new(&header, pages)).with_values(metadata, column);
         if matches!(test, KeyTest::Maybe) {
             return None;
         }
@@ -88,10 +88,10 @@ impl FilterPlan {
         let numbers = pages.iter().map(|page| page.page).collect();
         let mut plan = Self {
             ranges: Vec::new(),
-            area: directory.area(base),
+            area: header.area(base),
             section: section.key.clone(),
             base,
-            directory,
+            header,
             test,
             pages: numbers,
             words: Vec::new(),
@@ -101,7 +101,7 @@ impl FilterPlan {
         let page_bytes: u64 = pages.iter().map(PageRead::bytes).sum();
         // With the stripes of all pages, the parts of a query request the same bytes, and only one of them has to fetch.
         // But small tables spread a key over many stripes, so a few candidates may be worth only their own.
-        let all: Vec<u32> = (0..plan.directory.pages.len() as u32).collect();
+        let all: Vec<u32> = (0..plan.header.pages.len() as u32).collect();
         for considered in [all, plan.pages.clone()] {
             plan.ranges.clear();
             plan.values = plan.stripes(Table::Values, &considered);
@@ -127,7 +127,7 @@ impl FilterPlan {
             self.open(Table::Ids, &self.ids, fetched, &mut faults),
             self.open(Table::Values, &self.values, fetched, &mut faults),
         ];
-        let passes = self.pages.iter().map(|&page| can_pass(&self.test, &tables, &self.directory, page)).collect();
+        let passes = self.pages.iter().map(|&page| can_pass(&self.test, &tables, &self.header, page)).collect();
         for open in &tables {
             for (number, offset) in open.malformed() {
                 let fault = Fault::Malformed("a stripe and its tables disagree");
@@ -139,9 +139,9 @@ impl FilterPlan {
 
     /// Returns the stripes of `table` that contain the test's keys for any of `pages`, and adds their ranges to the plan.
     fn stripes(&mut self, table: Table, pages: &[u32]) -> Vec<PlannedStripe> {
-        let stripes = self.directory.table(table);
+        let stripes = self.header.table(table);
         let mut needed = vec![false; stripes.crcs.len()];
-        for page in pages.iter().filter_map(|&page| self.directory.pages.get(page as usize)) {
+        for page in pages.iter().filter_map(|&page| self.header.pages.get(page as usize)) {
             let size = table.of(page);
             if size.groups == 0 {
                 continue;
@@ -154,7 +154,7 @@ impl FilterPlan {
             });
         }
         let mut planned = Vec::new();
-        let origin = self.base + self.directory.origin(table);
+        let origin = self.base + self.header.origin(table);
         for (number, bounds) in stripes.bounds.windows(2).enumerate().filter(|(number, _)| needed[*number]) {
             let start = origin + bounds[0];
             let end = origin + bounds[1];
@@ -177,7 +177,7 @@ impl FilterPlan {
         fetched: &[Bytes],
         faults: &mut Vec<SegmentError>,
     ) -> OpenTable {
-        let stripes = self.directory.table(table);
+        let stripes = self.header.table(table);
         let mut open = OpenTable { table, stripes: vec![None; stripes.crcs.len()] };
         for stripe in planned {
             let number = stripe.number as usize;
@@ -204,13 +204,13 @@ impl FilterPlan {
 }
 
 /// Returns whether `page` can contain a line that passes `test`.
-fn can_pass(test: &KeyTest, [words, ids, values]: &[OpenTable; 3], directory: &FilterDirectory, page: u32) -> bool {
-    let Some(tables) = directory.pages.get(page as usize) else { return true };
-    let covered = directory.covered.get(page as usize).map_or(&[][..], Vec::as_slice);
+fn can_pass(test: &KeyTest, [words, ids, values]: &[OpenTable; 3], header: &FilterHeader, page: u32) -> bool {
+    let Some(tables) = header.pages.get(page as usize) else { return true };
+    let covered = header.covered.get(page as usize).map_or(&[][..], Vec::as_slice);
     test.passes(tables, covered, &|table, key| match table {
-        Table::Words => words.may_have(directory, page, key),
-        Table::Ids => ids.may_have(directory, page, key),
-        Table::Values => values.may_have(directory, page, key),
+        Table::Words => words.may_have(header, page, key),
+        Table::Ids => ids.may_have(header, page, key),
+        Table::Values => values.may_have(header, page, key),
     })
 }
 
@@ -232,9 +232,9 @@ struct OpenStripe {
 
 impl OpenStripe {
     /// Returns where the groups of each page begin, or `None` if they do not add up to the stripe.
-    fn find_page_starts(&self, directory: &FilterDirectory, table: Table) -> Option<Vec<usize>> {
+    fn find_page_starts(&self, header: &FilterHeader, table: Table) -> Option<Vec<usize>> {
         let mut end = 0u64;
-        let starts = directory.pages.iter().map(|page| {
+        let starts = header.pages.iter().map(|page| {
             let size = table.of(page);
             let groups = self.share.groups(size);
             let start = end;
@@ -248,24 +248,24 @@ impl OpenStripe {
 
 impl OpenTable {
     /// Returns whether `page` may have `key`.
-    fn may_have(&self, directory: &FilterDirectory, page: u32, key: u32) -> bool {
-        let Some(size) = directory.pages.get(page as usize).map(|tables| self.table.of(tables)) else { return true };
+    fn may_have(&self, header: &FilterHeader, page: u32, key: u32) -> bool {
+        let Some(size) = header.pages.get(page as usize).map(|tables| self.table.of(tables)) else { return true };
         if size.bits == 0 || size.groups == 0 {
             return size.bits == 0;
         }
         let position: Position = size.position(key, self.table.key_bits());
-        let Some(first) = self.group(directory, page, size, position.group) else { return true };
-        let Some(second) = self.group(directory, page, size, position.group + 1) else { return true };
+        let Some(first) = self.group(header, page, size, position.group) else { return true };
+        let Some(second) = self.group(header, page, size, position.group + 1) else { return true };
         let word = |i: usize| if i < first.len() { first[i] } else { second[i - first.len()] };
         position.contains(size.bits, |i| u64::from_le_bytes(word(i)))
     }
 
     /// Returns the words of one group of the table of `page`, or `None` if its stripe is not available.
     #[inline]
-    fn group(&self, directory: &FilterDirectory, page: u32, size: TableSize, group: u32) -> Option<&[[u8; 8]]> {
-        let number = directory.table(self.table).containing(size, group);
+    fn group(&self, header: &FilterHeader, page: u32, size: TableSize, group: u32) -> Option<&[[u8; 8]]> {
+        let number = header.table(self.table).containing(size, group);
         let stripe = self.stripes[number as usize].as_ref()?;
-        let page_starts = stripe.page_starts.get_or_init(|| stripe.find_page_starts(directory, self.table)).as_ref()?;
+        let page_starts = stripe.page_starts.get_or_init(|| stripe.find_page_starts(header, self.table)).as_ref()?;
         let groups_before = u64::from(group) - stripe.share.groups(size).start;
         let at = page_starts[page as usize] + (groups_before * size.group_bytes()) as usize;
         Some(stripe.bytes.get(at..at + size.group_bytes() as usize)?.as_chunks().0)
@@ -282,8 +282,8 @@ impl OpenTable {
 
 /// Opens all stripes of the words and identifiers tables, for tests of the tables alone.
 #[cfg(test)]
-pub(super) fn oracle(directory: FilterDirectory, bytes: Vec<u8>) -> Oracle {
-    let directory = Arc::new(directory);
+pub(super) fn oracle(header: FilterHeader, bytes: Vec<u8>) -> Oracle {
+    let header = Arc::new(header);
     let key = SectionKey {
         shard: 0,
         tenant: skald_model::TenantId::new("fake").unwrap(),
@@ -295,7 +295,7 @@ pub(super) fn oracle(directory: FilterDirectory, bytes: Vec<u8>) -> Oracle {
         area: 0..bytes.len() as u64,
         section: key,
         base: 0,
-        directory,
+        header,
         test: KeyTest::Maybe,
         pages: Vec::new(),
         words: Vec::new(),
@@ -303,7 +303,7 @@ pub(super) fn oracle(directory: FilterDirectory, bytes: Vec<u8>) -> Oracle {
         values: Vec::new(),
     };
     for (table, planned) in [(Table::Words, &mut plan.words), (Table::Ids, &mut plan.ids)] {
-        for (bounds, number) in plan.directory.table(table).bounds.windows(2).zip(0..) {
+        for (bounds, number) in plan.header.table(table).bounds.windows(2).zip(0..) {
             planned.push(PlannedStripe { number, range: 0, at: bounds[0] as usize, offset: bounds[0] });
         }
     }
@@ -311,12 +311,12 @@ pub(super) fn oracle(directory: FilterDirectory, bytes: Vec<u8>) -> Oracle {
     let fetched = [Bytes::from(bytes)];
     let tables = [(Table::Words, &plan.words), (Table::Ids, &plan.ids), (Table::Values, &plan.values)]
         .map(|(table, planned)| plan.open(table, planned, &fetched, &mut faults));
-    Oracle { directory: plan.directory, tables }
+    Oracle { header: plan.header, tables }
 }
 
 #[cfg(test)]
 pub(super) struct Oracle {
-    directory: Arc<FilterDirectory>,
+    header: Arc<FilterHeader>,
     tables: [OpenTable; 3],
 }
 
@@ -325,6 +325,6 @@ impl Oracle {
     /// Returns whether `page` passes, and whether the condition has any keys.
     pub(super) fn check(&self, condition: &LineCondition, page: u32) -> (bool, bool) {
         let test = KeyTest::new(condition, &Selectivity { bits: usize::MAX, ids_alone_from: None });
-        (can_pass(&test, &self.tables, &self.directory, page), !matches!(test, KeyTest::Maybe))
+        (can_pass(&test, &self.tables, &self.header, page), !matches!(test, KeyTest::Maybe))
     }
 }

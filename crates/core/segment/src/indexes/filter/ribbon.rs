@@ -83,7 +83,7 @@ impl Position {
     }
 }
 
-/// Returns whether one plane lets `key` pass. `slots` are those of the plane from the key's first slot on.
+/// Returns whether one plane lets `key` pass. `slots` are the plane's bits from the key's first slot on.
 pub(super) fn is_satisfied(key: u32, slots: u64) -> bool {
     (pattern(key) & slots).count_ones().is_multiple_of(2)
 }
@@ -126,7 +126,7 @@ impl Builder {
 
     /// Brings the equations of `keys` into echelon form.
     ///
-    /// Each round takes one step for every pending equation, and new ones take the place of those that are done. The
+    /// Each round takes one step for every pending equation, and new equations replace the finished ones. The
     /// steps of a round do not wait for each other, and their slots are close together.
     #[inline(always)]
     fn eliminate(&mut self, mut keys: &[u32], key_bits: u32, size: TableSize) {

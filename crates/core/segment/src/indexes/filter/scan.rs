@@ -6,7 +6,7 @@ use skald_model::{
 };
 
 use super::{
-    blocks::Lanes,
+    blocks::Simd,
     grams::{
         ADDRESS_BYTES_MAX, ID_KEY_BITS, NUMBER_KINDS, Short, WORD_BYTES, WORD_KEY_BITS, address_grams, id_key,
         short_name, short_number, word_key,
@@ -50,7 +50,7 @@ impl Scanner {
 
     /// Adds the keys of a page to `words` and, if `with_ids` is true, to `ids` and `short`.
     #[inline(always)]
-    pub(super) fn scan(&mut self, lines: &ColumnBuilder, with_ids: bool, lanes: impl Lanes) {
+    pub(super) fn scan(&mut self, lines: &ColumnBuilder, with_ids: bool, simd: impl Simd) {
         let count = (lines.bytes.len() / BLOCK + 1).next_multiple_of(BATCH);
         self.find_breaks(lines, count + 1);
         self.phrases.clear();
@@ -64,13 +64,13 @@ impl Scanner {
             // The blocks after the last one keep earlier text, which is harmless because they are all breaks.
             let blocks = Text::as_mut_slice(&mut text).as_chunks_mut().0.iter_mut().take(whole.len() + 1 - first);
             for (block, lower) in blocks.enumerate() {
-                classes.set(block, lanes.fold(whole.get(first + block).unwrap_or(&last), lower));
+                classes.set(block, simd.fold(whole.get(first + block).unwrap_or(&last), lower));
             }
             let starts =
                 BatchStarts::new(&classes, self.breaks[first..].first_chunk().expect("breaks cover the padding"));
             self.add_words(&text, &starts.words);
             if with_ids {
-                grams = self.add_windows(&text, &starts.windows, grams, lanes);
+                grams = self.add_windows(&text, &starts.windows, grams, simd);
                 self.add_numbers(&text, &starts.numbers);
                 self.add_short(&text, Short::Number, &starts.short_numbers, short_number);
                 self.add_short(&text, Short::Name, &starts.names, short_name);
@@ -119,12 +119,12 @@ impl Scanner {
     /// Adds the keys of the windows that begin at `starts`, and of the `grams` that windows of the previous batch have
     /// chosen in the first block. Returns the grams chosen in the next batch.
     #[inline(always)]
-    fn add_windows(&mut self, text: &Text, starts: &[u64; BATCH], mut grams: u128, lanes: impl Lanes) -> u128 {
+    fn add_windows(&mut self, text: &Text, starts: &[u64; BATCH], mut grams: u128, simd: impl Simd) -> u128 {
         self.positions.clear();
         for (number, &starts) in starts.iter().enumerate() {
             if starts != 0 || grams != 0 {
                 let bytes = text[number * BLOCK..].first_chunk().expect("a block follows the batch");
-                grams |= lanes.chosen_grams(bytes, starts);
+                grams |= simd.chosen_grams(bytes, starts);
                 self.positions.push::<8>(number * BLOCK, grams as u64);
             }
             grams >>= BLOCK;

@@ -1,4 +1,7 @@
 //! The byte strings in which a literal of any case can occur in text whose ASCII letters are in lowercase.
+//!
+//! Filters fold only the case of ASCII letters, so other letters must be looked up in each of their forms. For `Müde`,
+//! a text has the runs `m` and `de`, and one of the spellings `müde` and `mÜde`.
 
 use skald_model::case;
 

@@ -1,5 +1,8 @@
 //! The positions in a page at which sequences that yield keys begin. Shifts and ANDs on the masks of a block find them
 //! without a branch per byte.
+//!
+//! This is bit-parallel matching. If `d` is the mask of digits, `d & d >> 1 & d >> 2` has a bit wherever three digits
+//! begin.
 
 use skald_model::masks::{BLOCK, all_of};
 

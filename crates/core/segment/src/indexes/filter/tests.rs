@@ -6,8 +6,8 @@ use skald_model::{ColumnBuilder, LineCondition, SegmentFormat};
 use super::{
     TextFilters,
     blocks::{PageSink, Portable},
-    directory::{FilterDirectory, Table},
     grams,
+    header::{FilterHeader, Table},
     probe::oracle,
     scan::Scanner,
     writer::FilterWriter,
@@ -86,7 +86,7 @@ fn page(lines: &[Vec<u8>]) -> ColumnBuilder {
     page
 }
 
-fn build(pages: &[ColumnBuilder], kinds: TextFilters) -> (FilterDirectory, Vec<u8>) {
+fn build(pages: &[ColumnBuilder], kinds: TextFilters) -> (FilterHeader, Vec<u8>) {
     build_with(pages, FilterWriter::new(kinds, SegmentFormat::V1), |writer, page| writer.add(page, &[]))
 }
 
@@ -94,15 +94,15 @@ fn build_with(
     pages: &[ColumnBuilder],
     writer: Option<FilterWriter>,
     add: impl Fn(&mut FilterWriter, &ColumnBuilder),
-) -> (FilterDirectory, Vec<u8>) {
+) -> (FilterHeader, Vec<u8>) {
     let mut writer = writer.unwrap();
     pages.iter().for_each(|page| add(&mut writer, page));
     let mut bytes = Vec::new();
-    let directory = writer.finish(0, |stripe| {
+    let header = writer.finish(0, |stripe| {
         bytes.extend_from_slice(stripe);
         Ok(())
     });
-    (directory.unwrap().unwrap(), bytes)
+    (header.unwrap().unwrap(), bytes)
 }
 
 /// Returns pages of random lines. Some are so dense that not all their keys are kept.
@@ -128,12 +128,12 @@ fn no_substring_of_any_line_is_ever_missed() {
     let pages: Vec<ColumnBuilder> = lines.iter().map(|lines| page(lines)).collect();
     let kinds = [(TextFilters::Words, SegmentFormat::V1), (TextFilters::Full, SegmentFormat::V1)];
     let oracles = [kinds[0], kinds[1], (TextFilters::Full, SegmentFormat::V2)].map(|(kinds, format)| {
-        let (directory, bytes) =
+        let (header, bytes) =
             build_with(&pages, FilterWriter::new(kinds, format), |writer, page| writer.add(page, &[]));
         let mut encoded = Vec::new();
-        directory.encode(&mut encoded);
-        assert_eq!(FilterDirectory::decode(&encoded).unwrap(), directory);
-        oracle(directory, bytes)
+        header.encode(&mut encoded);
+        assert_eq!(FilterHeader::decode(&encoded).unwrap(), header);
+        oracle(header, bytes)
     });
     let mut proved = 0;
     for _ in 0..checks() {
@@ -195,10 +195,10 @@ fn absent_identifiers_and_words_pass_next_to_no_page() {
     };
     let pages: Vec<ColumnBuilder> =
         (0..20).map(|_| page(&(0..1000).map(|_| log(&mut random).into_bytes()).collect::<Vec<_>>())).collect();
-    let (directory, bytes) = build(&pages, TextFilters::Full);
+    let (header, bytes) = build(&pages, TextFilters::Full);
     let raw: usize = pages.iter().map(|page| page.bytes.len()).sum();
     assert!(bytes.len() * 50 < raw, "filters of {} bytes for {raw}", bytes.len());
-    let oracle = oracle(directory, bytes);
+    let oracle = oracle(header, bytes);
     let passed = |condition: &LineCondition| (0..20).filter(|&page| oracle.check(condition, page).0).count();
     let ids =
         (0..500).map(|_| LineCondition::literal(format!("{:016x}{:016x}", random.next(), random.next()).into_bytes()));
@@ -214,9 +214,9 @@ fn absent_identifiers_and_words_pass_next_to_no_page() {
 /// Returns filters in `format` with a page for each of `texts`, which is repeated until format 1 gives it tables.
 fn oracle_of(texts: &[String], format: SegmentFormat) -> super::probe::Oracle {
     let pages: Vec<ColumnBuilder> = texts.iter().map(|text| page(&vec![text.clone().into_bytes(); 5000])).collect();
-    let (directory, bytes) =
+    let (header, bytes) =
         build_with(&pages, FilterWriter::new(TextFilters::Full, format), |writer, page| writer.add(page, &[]));
-    oracle(directory, bytes)
+    oracle(header, bytes)
 }
 
 #[test]
@@ -260,8 +260,8 @@ fn an_address_passes_few_pages_beside_those_that_have_it() {
     let pages: Vec<ColumnBuilder> =
         texts.iter().map(|text| page(&Vec::from_iter(text.lines().map(Vec::from)))).collect();
     let writer = FilterWriter::new(TextFilters::Full, SegmentFormat::V2);
-    let (directory, bytes) = build_with(&pages, writer, |writer, page| writer.add(page, &[]));
-    let oracle = oracle(directory, bytes);
+    let (header, bytes) = build_with(&pages, writer, |writer, page| writer.add(page, &[]));
+    let oracle = oracle(header, bytes);
     let (mut having, mut passing) = (0, 0);
     for needle in clients.iter().map(|clients| &clients[0]) {
         for (number, text) in (0..).zip(&texts) {
@@ -338,17 +338,17 @@ fn stripes_hold_every_group_once() {
     let mut random = Random(3);
     let pages: Vec<ColumnBuilder> =
         (0..9).map(|n| page(&(0..2000 + n * 500).map(|_| line(&mut random)).collect::<Vec<_>>())).collect();
-    let (directory, bytes) = build(&pages, TextFilters::Full);
-    assert!(directory.ids.count() > 1);
-    assert_eq!(directory.bytes(), bytes.len() as u64);
+    let (header, bytes) = build(&pages, TextFilters::Full);
+    assert!(header.ids.count() > 1);
+    assert_eq!(header.bytes(), bytes.len() as u64);
     for table in [Table::Words, Table::Ids] {
-        let stripes = directory.table(table);
-        for page in &directory.pages {
+        let stripes = header.table(table);
+        for page in &header.pages {
             let size = table.of(page);
             for group in 0..size.groups {
                 let holder = stripes.containing(size, group);
                 let holders = (0..stripes.count()).filter(|&n| {
-                    super::directory::StripeShare::new(n, stripes.count()).groups(size).contains(&u64::from(group))
+                    super::header::StripeShare::new(n, stripes.count()).groups(size).contains(&u64::from(group))
                 });
                 assert!(holders.eq([holder]), "group {group}");
             }
@@ -358,10 +358,10 @@ fn stripes_hold_every_group_once() {
 
 proptest! {
     #[test]
-    fn hostile_directories_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
-        if let Ok(directory) = FilterDirectory::decode(&bytes) {
-            let len = directory.bytes().min(1 << 20) as usize;
-            let oracle = oracle(directory, vec![0; len]);
+    fn hostile_headers_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+        if let Ok(header) = FilterHeader::decode(&bytes) {
+            let len = header.bytes().min(1 << 20) as usize;
+            let oracle = oracle(header, vec![0; len]);
             oracle.check(&LineCondition::literal(*b"abcdefgh 12345678"), 0);
         }
     }

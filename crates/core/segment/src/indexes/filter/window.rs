@@ -6,17 +6,17 @@
 //! A unit is stored in *parts*, and a lookup fetches one *stripe* for each key. Its *verdict* on a section is the pages that
 //! it lets pass for a query.
 //!
-//! - `list`: the units of a day, and the places of their bytes. `directory`: the sections and pages of a unit.
+//! - `list`: the units of a day, and the places of their bytes. `header`: the sections and pages of a unit.
 //! - `stripe`: the slots of a table that a stripe holds.
 //! - `build`: transposes the tables in bounded memory. `lookup`: finds the pages that can match.
 
 mod build;
-mod directory;
+mod header;
 mod list;
 mod lookup;
 mod stripe;
 
 pub use build::{Transposer, UnitBuilder, UnitRun};
-pub(crate) use directory::SectionFilters;
+pub(crate) use header::SectionFilters;
 pub use list::{Unit, UnitExtent, UnitList};
 pub use lookup::{PageFacts, Requirement, UnitLookup, Verdict};

@@ -6,9 +6,9 @@ use skald_model::{ColumnBuilder, SegmentFormat, case, escapes};
 
 use super::{
     TextFilters,
-    blocks::{Lanes, PageSink, Portable},
-    directory::{ALL_KEPT, FilterDirectory, PageTables, STRIPES_MAX, StripeShare, Stripes, Table},
+    blocks::{PageSink, Portable, Simd},
     grams::Short,
+    header::{ALL_KEPT, FilterHeader, PageTables, STRIPES_MAX, StripeShare, Stripes, Table},
     ribbon::{Builder, PLANES_MAX, VALUE_PLANES},
     scan::Scanner,
     values::ValueKeys,
@@ -112,13 +112,13 @@ impl FilterWriter {
         self.add_with(lines, Portable);
     }
 
-    /// Passes the section's filters to `write` in order and returns their directory, or `None` if no page has a table.
+    /// Passes the section's filters to `write` in order and returns their header, or `None` if no page has a table.
     /// `offset` is their position in the section's data.
     pub(crate) fn finish(
         &mut self,
         offset: u64,
         mut write: impl FnMut(&[u8]) -> Result<(), WriteError>,
-    ) -> Result<Option<FilterDirectory>, WriteError> {
+    ) -> Result<Option<FilterHeader>, WriteError> {
         let mut pages = std::mem::take(&mut self.pages);
         let words = std::mem::take(&mut self.words);
         let ids = std::mem::take(&mut self.ids);
@@ -131,35 +131,35 @@ impl FilterWriter {
             return Ok(None);
         }
         let covers_metadata = self.covers_metadata;
-        let mut directory = FilterDirectory { offset, covers_metadata, pages, ..FilterDirectory::default() };
+        let mut header = FilterHeader { offset, covers_metadata, pages, ..FilterHeader::default() };
         if !values.is_empty() {
-            directory.values = stripe(&directory.pages, Table::Values, &values, 0, &mut write)?;
-            directory.offset += directory.value_bytes();
-            directory.covered = covered;
+            header.values = stripe(&header.pages, Table::Values, &values, 0, &mut write)?;
+            header.offset += header.value_bytes();
+            header.covered = covered;
         }
-        directory.words = stripe(&directory.pages, Table::Words, &words, 0, &mut write)?;
-        directory.ids = stripe(&directory.pages, Table::Ids, &ids, words.len() as u64, &mut write)?;
-        Ok(Some(directory))
+        header.words = stripe(&header.pages, Table::Words, &words, 0, &mut write)?;
+        header.ids = stripe(&header.pages, Table::Ids, &ids, words.len() as u64, &mut write)?;
+        Ok(Some(header))
     }
 }
 
 /// Returns the filters of one page whose lines are the label `values` of a section.
-pub(super) fn of_labels(values: &ColumnBuilder) -> Option<(FilterDirectory, Vec<u8>)> {
+pub(super) fn of_labels(values: &ColumnBuilder) -> Option<(FilterHeader, Vec<u8>)> {
     let mut writer = FilterWriter::new(TextFilters::Full, SegmentFormat::V1)?;
     // Distinct values have more keys for their size than lines may have, but they stand for a whole section.
     writer.text_bytes_min = 1 << 20;
     writer.is_extended = true;
     writer.add(values, &[]);
     let mut area = Vec::new();
-    let directory = writer.finish(0, |stripe| {
+    let header = writer.finish(0, |stripe| {
         area.extend_from_slice(stripe);
         Ok(())
     });
-    Some((directory.ok()??, area))
+    Some((header.ok()??, area))
 }
 
 impl FilterWriter {
-    /// Adds the keys of short grams to the identifier keys of a page, if it has kept all of those.
+    /// Adds the keys of short grams to the identifier keys of a page, if the page has kept all its identifier keys.
     #[inline(always)]
     fn add_short_keys(&mut self, tables: &mut PageTables, lines: &ColumnBuilder, text_bytes: usize) {
         let is_extended = self.is_extended && tables.ids_kept == ALL_KEPT;
@@ -184,12 +184,12 @@ impl FilterWriter {
 impl PageSink for FilterWriter {
     /// All expensive work is inlined here, so that it is compiled with the caller's target features.
     #[inline(always)]
-    fn add_with(&mut self, lines: &ColumnBuilder, lanes: impl Lanes) {
+    fn add_with(&mut self, lines: &ColumnBuilder, simd: impl Simd) {
         let mut tables = PageTables::default();
         let text_bytes = (lines.bytes.len() + self.metadata.bytes.len()).max(self.text_bytes_min);
         if text_bytes >= PAGE_BYTES_MIN {
             for texts in [lines, &self.metadata, &self.resolved].into_iter().filter(|texts| !texts.bytes.is_empty()) {
-                self.scanner.scan(texts, self.kinds == TextFilters::Full, lanes);
+                self.scanner.scan(texts, self.kinds == TextFilters::Full, simd);
             }
             self.scanner.words.drain(&mut self.keys);
             let density = per_mib(self.keys.len(), text_bytes);

@@ -9,8 +9,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     codes::Codes,
-    directory::{FullTextIndex, HAS_ESCAPES, HAS_FOLDED, HAS_TRIGRAMS, StoredPart},
     grams::Gram,
+    header::{FullTextIndex, HAS_ESCAPES, HAS_FOLDED, HAS_TRIGRAMS, StoredPart},
     mask::{self, END, Masker},
     vocabulary::Table,
 };

@@ -9,8 +9,8 @@ use skald_model::Word;
 
 use super::{
     codes::Codes,
-    directory::{FullTextIndex, HAS_ESCAPES, HAS_FOLDED, HAS_TRIGRAMS, IndexedPage, StoredPart},
     grams::{Gram, GramKey},
+    header::{FullTextIndex, HAS_ESCAPES, HAS_FOLDED, HAS_TRIGRAMS, IndexedPage, StoredPart},
     query::{WordList, WordQuery},
     row_set::RowSet,
     vocabulary::{self, PostingList, Table},
@@ -138,7 +138,7 @@ fn keys_of(word: &Word) -> impl Iterator<Item = GramKey> {
     Gram::required(&word.text).take(count).map(Gram::key)
 }
 
-/// Returns whether a line of `page` has a word of `list` only if its masked line has. `keys` are those of each word.
+/// Returns whether a line of `page` has a word of `list` only if its masked line has. `keys` has the keys of each word.
 fn decides(list: &WordList, keys: &[Vec<GramKey>], page: &IndexedPage, stripes: &BTreeMap<usize, &Bytes>) -> bool {
     let has = |flag: u8| page.flags & flag != 0;
     let may_have = |key: &GramKey| {
@@ -179,7 +179,7 @@ impl PostingLookup {
                 hits.push(PageHits::default());
                 continue;
             };
-            // The lists of which some row has a word, and those of which all rows have one.
+            // The lists of which some row has a word, and the lists of which all rows have one.
             let (mut some, mut all, mut of_rows) = (0, 0, Vec::new());
             if self.needs_codes(page, decided) {
                 let content = self.index.content(&page.codes, fetched.next())?;

@@ -17,7 +17,7 @@ pub(super) struct WordList {
     pub(super) resolves_escapes: bool,
 }
 
-/// The number of the list of each filter of one query. It is `None` for those that the index does not decide.
+/// The number of the list of each filter of one query. It is `None` for filters that the index does not decide.
 #[derive(Debug)]
 pub(crate) struct ProfileLists {
     pub(crate) profile: Arc<QueryProfile>,

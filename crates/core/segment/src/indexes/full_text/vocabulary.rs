@@ -1,6 +1,6 @@
 //! The vocabulary and its posting lists.
 //!
-//! Entries are in the order of their first masked lines, so those of one service are neighbours and compress well. A
+//! Entries are in the order of their first masked lines, so the entries of one service are neighbours and compress well. A
 //! search is for a substring, and scans all of them anyway.
 
 use std::ops::Range;
@@ -130,7 +130,7 @@ pub(super) fn find(text: &[u8], word: &Word, mut visit: impl FnMut(usize)) {
         needle.make_ascii_lowercase();
     }
     let finder = memmem::Finder::new(&needle);
-    // `ends` counts those before `at`.
+    // `ends` counts the entries that end before `at`.
     let (mut at, mut ends) = (0, 0usize);
     while let Some(found) = finder.find(&text[at..]) {
         let letter = at + found + usize::from(word.is_at_start);

@@ -8,10 +8,10 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     codes::CodeWriter,
-    directory::{
+    grams::GramFilters,
+    header::{
         FullTextIndex, HAS_ESCAPES, HAS_FOLDED, HAS_TRIGRAMS, IS_COVERED, IndexedPage, MASKED_LINES_MAX, StoredPart,
     },
-    grams::GramFilters,
     mask::{self, Masker},
     vocabulary::{EncodedVocabulary, VocabularyWriter},
 };
@@ -60,7 +60,7 @@ pub(crate) struct FullTextWriter {
 }
 
 impl FullTextWriter {
-    /// Adds the next page. `codec` is that of its lines.
+    /// Adds the next page. `codec` is the codec of its lines.
     pub(crate) fn add(
         &mut self,
         lines: &ColumnBuilder,
@@ -124,7 +124,7 @@ impl FullTextWriter {
         (bytes as u64).min(page_bytes / SIZE_RATIO_MIN)
     }
 
-    /// Returns the directory and the parts, or `None` if they are not worth storing beside pages of `page_bytes`.
+    /// Returns the header and the parts, or `None` if they are not worth storing beside pages of `page_bytes`.
     pub(crate) fn finish(
         self,
         page_bytes: u64,
@@ -152,7 +152,7 @@ impl FullTextWriter {
     }
 }
 
-/// Appends the `stored` form of `raw` to `data`. The directory keeps only the lengths of parts, so this one begins at 0.
+/// Appends the `stored` form of `raw` to `data`. The header keeps only the lengths of parts, so this one begins at 0.
 fn append(data: &mut Vec<u8>, (codec, stored): (u8, &[u8]), raw: &[u8]) -> StoredPart {
     data.extend_from_slice(stored);
     StoredPart { range: 0..stored.len() as u64, codec, raw_len: raw.len() as u64, crc: crc32fast::hash(stored) }

@@ -1,4 +1,8 @@
 //! The sketch of one key: the hashes of its values for their number, and examples for their type.
+//!
+//! Listing the distinct values of a key would take as much space as its column. So a sketch has the exact set of hashes
+//! while that is small, and then a HyperLogLog. Of `7ms`, `9ms` and `1.5s` it keeps three hashes, and the examples
+//! `7ms` and `1.5s`.
 
 use std::borrow::Cow;
 

@@ -8,7 +8,7 @@ use skald_model::{ColumnBuilder, varint::Reader};
 
 use super::{
     SketchBuilder, SketchKey,
-    directory::{Batch, SketchDirectory},
+    header::{Batch, SketchHeader},
 };
 use crate::encoding::chunk_encoding;
 
@@ -26,10 +26,10 @@ const BATCH_BYTES_MAX: usize = 256 << 10;
 pub(crate) struct SketchWriter {
     /// The sketches of the open batch.
     open: BTreeMap<SketchKey, SketchBuilder>,
-    /// The pages of the section so far, and the bytes of those in ended batches.
+    /// The pages of the section so far, and the bytes of the pages in ended batches.
     pages: usize,
     ended_bytes: u64,
-    directory: SketchDirectory,
+    header: SketchHeader,
     data: Vec<u8>,
 }
 
@@ -65,13 +65,13 @@ impl SketchWriter {
         self.ended_bytes = section_bytes;
     }
 
-    /// Returns the directory and the sketches, or `None` if there are none.
-    pub(crate) fn finish(mut self, section_bytes: u64) -> Option<(SketchDirectory, Vec<u8>)> {
+    /// Returns the header and the sketches, or `None` if there are none.
+    pub(crate) fn finish(mut self, section_bytes: u64) -> Option<(SketchHeader, Vec<u8>)> {
         let size = (self.data.len() + self.open_len()).max(BATCH_BYTES_MIN) as u64;
         if !self.open.is_empty() && size * SECTION_SIZE_RATIO <= section_bytes {
             self.end_batch();
         }
-        (!self.data.is_empty()).then_some((self.directory, self.data))
+        (!self.data.is_empty()).then_some((self.header, self.data))
     }
 
     fn open_len(&self) -> usize {
@@ -84,8 +84,8 @@ impl SketchWriter {
             key.encode(&mut self.data);
             sketch.encode(&mut self.data);
         }
-        let first = self.directory.batches.last().map_or(0, |batch| batch.pages.end);
-        self.directory.batches.push(Batch {
+        let first = self.header.batches.last().map_or(0, |batch| batch.pages.end);
+        self.header.batches.push(Batch {
             pages: first..self.pages,
             bytes: start as u64..self.data.len() as u64,
             crc: crc32fast::hash(&self.data[start..]),

@@ -31,7 +31,7 @@ impl Streams {
 }
 
 impl Grouping {
-    /// Returns the group of a `stream` of the table. That of a new group is the number of groups before it.
+    /// Returns the group of a `stream` of the table. Groups are numbered in order of first appearance.
     pub fn group(&mut self, stream: &Stream<'_>) -> usize {
         self.key.clear();
         for &position in &self.positions[stream.record.schema as usize] {

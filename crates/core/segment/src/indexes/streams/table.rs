@@ -134,12 +134,12 @@ impl Streams {
         self.try_get(number).filter(|stream| stream.cmp_labels(labels).is_eq())
     }
 
-    /// Returns a range of numbers whose streams are those from `first` through `last`.
+    /// Returns the numbers of the streams from `first` through `last`.
     pub fn between(&self, first: &Labels, last: &Labels) -> Range<usize> {
         self.partition_point(first, Ordering::is_lt)..self.partition_point(last, Ordering::is_le)
     }
 
-    /// Returns a range of numbers whose streams are those in `range`.
+    /// Returns the numbers of the streams in `range`.
     pub fn in_range(&self, range: &StreamRange) -> Range<usize> {
         let start = if range.from.is_empty() { 0 } else { self.partition_point(&range.from, Ordering::is_lt) };
         start..range.to.as_ref().map_or(self.len(), |to| self.partition_point(to, Ordering::is_lt))

@@ -22,12 +22,12 @@ impl Key {
         (((self.0 >> 32) * parts as u64) >> 32) as usize
     }
 
-    /// Returns its entry for the first of `blocks`. Those for the others follow it.
+    /// Returns its entry for the first of `blocks`. The entries for the other blocks follow it.
     fn first_entry(self, blocks: usize) -> u64 {
         (self.0 & ((1 << BUCKET_BITS) - 1)) * blocks as u64
     }
 
-    /// Returns those of `blocks` that may have the label, according to its `part`. `None` if that is malformed.
+    /// Returns the blocks that may have the label, according to its `part`. `None` if the part is malformed.
     pub(super) fn find(self, part: &[u8], blocks: usize) -> Option<Vec<usize>> {
         let first = self.first_entry(blocks);
         let mut reader = Reader::new(part);

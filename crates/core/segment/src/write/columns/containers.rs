@@ -66,7 +66,7 @@ impl Containers {
         let sample = (0..count).map(|at| text(&lines.bytes, line(lines, at * rows / count)));
         let sample: Vec<&[u8]> = sample.filter(|line| line.starts_with(b"{") && str::from_utf8(line).is_ok()).collect();
 
-        // Containers whose own keys vary go first. Those around them may be regular without them.
+        // Containers whose own keys vary go first. The containers around them may be regular without them.
         let mut chosen = Self::default();
         let mut shapes = chosen.shapes(&sample);
         if chosen.add_irregular(&shapes, |seen| seen.own_forms.len()) {
@@ -161,7 +161,7 @@ fn whole_container(line: &[u8], start: usize, has_objects: bool) -> Option<Found
 
 /// Returns a hash of the type, the depth and the key of the container at `start`, if it may be one value.
 ///
-/// Queries tell from the key whether they read into it. That of an object must therefore pass unchanged into labels.
+/// Queries tell from the key whether they read into it. The key of an object must therefore pass unchanged into labels.
 fn place(line: &[u8], start: usize, depth: u32) -> Option<u64> {
     let before = line[..start].trim_ascii_end().strip_suffix(b"\":").filter(|_| depth <= DEPTH_MAX)?;
     let quote = match line[start] {

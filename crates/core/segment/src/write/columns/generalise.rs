@@ -2,6 +2,9 @@
 //!
 //! Skeletons that differ only in words, such as a user's name, get slots for these. Other rare ones keep the beginning
 //! that many lines share, such as a time and a level, and have one slot for the rest.
+//!
+//! This is template mining, as in the Drain algorithm: `user ann left after _` and `user bob left after _` become `user
+//! _ left after _`.
 
 use std::ops::Range;
 

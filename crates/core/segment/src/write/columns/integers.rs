@@ -23,7 +23,7 @@ const PLANE_BYTES: usize = 24;
 const CHANGE_BYTES: f32 = 2.0;
 /// Sequences up to this size are stored without trying other packings.
 const SMALL_BYTES: usize = 64;
-/// Integers that are counted before the search for repeats gives up on those that hardly do.
+/// Integers that are counted before the search for repeats gives up on a column with few repeats.
 const TRIAL_INTEGERS: usize = 512;
 
 /// One way to store integers.

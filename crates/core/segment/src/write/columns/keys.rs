@@ -32,7 +32,7 @@ const RARE_CELLS_DIVISOR: usize = 16;
 pub(super) struct Key {
     /// Equal in all pages.
     pub(super) hash: u64,
-    /// Whether the values look like times. These are close to those of neighbouring rows, whatever their shapes.
+    /// Whether the values look like times. A time is close to the times of neighbouring rows, whatever their shapes.
     pub(super) is_time: bool,
 }
 

@@ -1,5 +1,11 @@
-//! Writes the directory of a page's paths, and copies of the values within objects in slots. `docs/format/paths.md`
-//! specifies both.
+//! Writes the path index of a page, and its extracted columns. `docs/format/paths.md` specifies both.
+//!
+//! An object with ever-changing keys, such as HTTP headers, is stored whole in one slot. A count by one header would have
+//! to parse all these objects. So the values of a path within them are stored once more, as an *extracted column*. Doing that
+//! for all paths would double the page, so they are chosen as in a knapsack problem, greedily by rows served for each byte.
+//!
+//! That rule alone would never choose a user agent, whose dictionary is large. But it is in most rows and its values
+//! repeat, so many queries count by it. Such *frequent long* paths have a budget of their own.
 //!
 //! - `tree`: collects all paths with their values.
 //! - `entries`: encodes the values of one path.
@@ -12,7 +18,7 @@ mod tree;
 use hashbrown::HashSet;
 use skald_model::{ColumnBuilder, varint};
 
-use super::{gather::Columns, output::Output};
+use super::{gather::Columns, output::Output, sizes::Budget};
 use crate::{
     columns::paths::{
         PageOutline, ROOT, Syntax,
@@ -29,7 +35,7 @@ use tree::{Name, Tree};
 
 /// A block of entries ends at this size. A query decompresses one for each path.
 const BLOCK_BYTES: usize = 4 << 10;
-/// This part of the budget is kept for the keys of paths without entries, which show that a page lacks all others.
+/// This part of the general budget is kept for the keys of paths without entries, which show that a page lacks all others.
 const KEYS_DIVISOR: usize = 4;
 /// No path gets more than this part of the budget that is left, so that a few costly ones leave room for all cheap ones.
 const SHARE_DIVISOR: usize = 3;
@@ -38,8 +44,8 @@ const COMPRESSION: usize = 2;
 
 /// The chunks that let queries find a page's columns by their paths.
 pub(crate) struct EncodedPaths {
-    pub(crate) directory: Vec<u8>,
-    pub(crate) copies: Vec<u8>,
+    pub(crate) path_index: Vec<u8>,
+    pub(crate) extracted: Vec<u8>,
 }
 
 /// The page whose paths are written.
@@ -51,44 +57,47 @@ pub(super) struct PageValues<'p, 'a> {
     pub(super) columns: &'p Columns<'p>,
 }
 
-/// The paths that a directory has.
+/// The paths that a path index has.
 struct Choice {
     /// By path.
     is_in_tree: Vec<bool>,
     entries: Vec<Vec<u8>>,
-    copies: Vec<u8>,
-    /// The bytes that are left, as an estimate.
+    extracted: Vec<u8>,
+    /// The bytes of the general budget that are left, as an estimate.
     budget: usize,
+    /// The estimated bytes that frequent long paths have taken from their own budget.
+    for_frequent: usize,
 }
 
-/// Encodes as many paths as fit into `budget` bytes. Returns `None` if that is none.
+/// Encodes as many paths as fit into the `budget`. Returns `None` if that is none.
 pub(super) fn encode(
     page: PageValues<'_, '_>,
-    budget: usize,
+    budget: Budget,
     out: &mut Output<'_>,
 ) -> Result<Option<EncodedPaths>, WriteError> {
     let Some(mut start) = start(page) else { return Ok(None) };
     let tree = Tree::of(page);
     let mut listings: Vec<Listing> = (0..tree.paths.len()).filter_map(|path| Listing::of(&tree, path, page)).collect();
     listings.sort_by(|a, b| b.worth().total_cmp(&a.worth()));
-    let mut estimated = budget.saturating_sub(start.len() / COMPRESSION);
-    // The sizes are estimates until the directory is compressed, so a second attempt may have to aim lower.
+    let mut estimated = Budget { general: budget.general.saturating_sub(start.len() / COMPRESSION), ..budget };
+    // The sizes are estimates until the path index is compressed, so a second attempt may have to aim lower.
     for _ in 0..2 {
         let choice = Choice::of(&tree, &listings, page, estimated, out)?;
         if choice.entries.iter().all(Vec::is_empty) {
             break;
         }
-        let directory = choice.directory(&tree, &mut start, out)?;
-        let stored = directory.len() + choice.copies.len();
-        if stored <= budget {
-            return Ok(Some(EncodedPaths { directory, copies: choice.copies }));
+        let path_index = choice.path_index(&tree, &mut start, out)?;
+        let stored = path_index.len() + choice.extracted.len();
+        let allowed = budget.general + if choice.for_frequent > 0 { budget.frequent } else { 0 };
+        if stored <= allowed {
+            return Ok(Some(EncodedPaths { path_index, extracted: choice.extracted }));
         }
-        estimated = estimated.saturating_sub(choice.budget + 2 * (stored - budget));
+        estimated.general = estimated.general.saturating_sub(choice.budget + 2 * (stored - allowed));
     }
     Ok(None)
 }
 
-/// Returns the part of the directory before its tree. The flags come first.
+/// Returns the part of the path index before its tree. The flags come first.
 fn start(page: PageValues<'_, '_>) -> Option<Vec<u8>> {
     let (common, syntaxes) = (page.outline.common()?, page.outline.syntaxes());
     let words = pairs::words(page.lines, |row| syntaxes[usize::from(page.codes[row])] == Syntax::Json);
@@ -112,31 +121,58 @@ impl Choice {
         tree: &Tree<'_>,
         listings: &[Listing],
         page: PageValues<'_, '_>,
-        budget: usize,
+        budget: Budget,
         out: &mut Output<'_>,
     ) -> Result<Self, WriteError> {
-        let (count, for_keys) = (tree.paths.len(), budget / KEYS_DIVISOR);
+        let (count, for_keys) = (tree.paths.len(), budget.general / KEYS_DIVISOR);
         let (is_in_tree, entries) = (vec![false; count], vec![Vec::new(); count]);
-        let mut choice = Self { is_in_tree, entries, copies: Vec::new(), budget: budget - for_keys };
+        let mut choice =
+            Self { is_in_tree, entries, extracted: Vec::new(), budget: budget.general - for_keys, for_frequent: 0 };
+        let mut frequent = Vec::new();
         for listing in listings {
-            let keys = choice.missing(tree, listing.path).map(|path| key_cost(tree, path)).sum::<usize>();
-            if keys + listing.estimate > choice.budget / SHARE_DIVISOR {
-                continue;
+            if choice.keys_cost(tree, listing.path) + listing.estimate <= choice.budget / SHARE_DIVISOR
+                && let Some(cost) = choice.list(tree, listing, page, choice.budget, out)?
+            {
+                choice.budget -= cost;
+            } else if listing.is_frequent_and_long {
+                frequent.push(listing);
             }
-            let before = choice.copies.len();
-            let entries = listing.encode(tree, page, &mut choice.copies, out)?;
-            if keys + entries.len() / COMPRESSION + choice.copies.len() - before > choice.budget {
-                choice.copies.truncate(before);
-                continue;
-            }
-            choice.budget -= entries.len() / COMPRESSION + choice.copies.len() - before;
-            choice.add(tree, listing.path);
-            choice.entries[listing.path] = entries;
+        }
+        frequent.sort_by_key(|listing| std::cmp::Reverse(listing.rows));
+        for listing in frequent {
+            let left = budget.frequent - choice.for_frequent;
+            choice.for_frequent += choice.list(tree, listing, page, left, out)?.unwrap_or(0);
         }
         choice.budget += for_keys;
         choice.add_namesakes(tree);
         choice.add_siblings(tree);
         Ok(choice)
+    }
+
+    /// Gives a path its entries, and returns their cost. Returns `None` and changes nothing if that exceeds `limit`.
+    fn list(
+        &mut self,
+        tree: &Tree<'_>,
+        listing: &Listing,
+        page: PageValues<'_, '_>,
+        limit: usize,
+        out: &mut Output<'_>,
+    ) -> Result<Option<usize>, WriteError> {
+        let before = self.extracted.len();
+        let entries = listing.encode(tree, page, &mut self.extracted, out)?;
+        let cost = self.keys_cost(tree, listing.path) + entries.len() / COMPRESSION + self.extracted.len() - before;
+        if cost > limit {
+            self.extracted.truncate(before);
+            return Ok(None);
+        }
+        self.add(tree, listing.path);
+        self.entries[listing.path] = entries;
+        Ok(Some(cost))
+    }
+
+    /// Returns the estimated stored bytes that adding a path to the tree takes.
+    fn keys_cost(&self, tree: &Tree<'_>, path: usize) -> usize {
+        self.missing(tree, path).map(|path| key_cost(tree, path)).sum()
     }
 
     /// Returns a path and its parents, as far as the tree lacks them.
@@ -148,7 +184,6 @@ impl Choice {
     fn add(&mut self, tree: &Tree<'_>, path: usize) {
         for path in self.missing(tree, path).collect::<Vec<_>>() {
             self.is_in_tree[path] = true;
-            self.budget = self.budget.saturating_sub(key_cost(tree, path));
         }
     }
 
@@ -163,26 +198,29 @@ impl Choice {
         }
         for (number, path) in tree.paths.iter().enumerate() {
             if names.contains(&path.name) || path.has_arrays && beginnings.contains(&path.name) {
+                self.budget = self.budget.saturating_sub(self.keys_cost(tree, number));
                 self.add(tree, number);
             }
         }
     }
 
-    /// Adds all paths below those of the tree, the outer ones first, unless there are too many.
+    /// Adds the children of the tree's paths, the outer ones first, unless there are too many.
     fn add_siblings(&mut self, tree: &Tree<'_>) {
         let mut parents = std::collections::VecDeque::from([ROOT]);
         while let Some(parent) = parents.pop_front() {
             let children = tree.children(parent);
             let missing = children.iter().map(|&path| path as usize).filter(|&path| !self.is_in_tree[path]);
-            if missing.map(|path| key_cost(tree, path)).sum::<usize>() <= self.budget / 2 {
+            let cost: usize = missing.map(|path| key_cost(tree, path)).sum();
+            if cost <= self.budget / 2 {
+                self.budget -= cost;
                 children.iter().for_each(|&path| self.add(tree, path as usize));
             }
             parents.extend(children.iter().filter(|&&path| self.is_in_tree[path as usize]));
         }
     }
 
-    /// Encodes the directory that begins with `start`.
-    fn directory(&self, tree: &Tree<'_>, start: &mut [u8], out: &mut Output<'_>) -> Result<Vec<u8>, WriteError> {
+    /// Encodes the path index that begins with `start`.
+    fn path_index(&self, tree: &Tree<'_>, start: &mut [u8], out: &mut Output<'_>) -> Result<Vec<u8>, WriteError> {
         let omitted =
             |parent| u8::from(tree.children(parent).iter().any(|&it| !self.is_in_tree[it as usize])) * HAS_OMITTED;
         start[0] = start[0] & !HAS_OMITTED | omitted(ROOT);
@@ -207,14 +245,14 @@ impl Choice {
             }
             pending.extend(tree.children(number).iter().rev().map(|&child| (child, depth + 1)));
         }
-        let mut directory = vec![VERSION];
+        let mut path_index = vec![VERSION];
         for part in &parts {
             let (codec, stored) = out.tools.compressor.compress(out.tools.codec, part)?;
-            directory.push(codec);
-            varint::put_u64(&mut directory, part.len() as u64);
-            varint::put_bytes(&mut directory, stored);
+            path_index.push(codec);
+            varint::put_u64(&mut path_index, part.len() as u64);
+            varint::put_bytes(&mut path_index, stored);
         }
-        Ok(directory)
+        Ok(path_index)
     }
 }
 

@@ -77,7 +77,7 @@ enum Values {
 
 impl Classes {
     fn of(lines: &ColumnBuilder, structures: &Structures) -> Self {
-        // The first classes are those of the structures without their messages.
+        // The first classes stand for the structures without their messages.
         let uncut = (0..structures.shapes.len() as u32).map(|structure| Class {
             structure: Some(structure),
             skeleton: None,

@@ -1,4 +1,4 @@
-//! The limits on the stored bytes of a page's columns and of its directory of paths.
+//! The limits on the stored bytes of a page's columns and of its path index.
 
 use skald_model::{LineKind, json::string_end};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -10,9 +10,11 @@ use super::{
 };
 use crate::{columns::description::SHORT_BYTES_MAX, encoding::extract::Extracted, error::WriteError};
 
-/// A directory and its copies take at most this part of the stored columns, or else this part of the lines.
+/// A path index and its extracted columns take at most this part of the stored columns, or else this part of the lines.
 const STORED_DIVISOR: usize = 10;
 const LINES_DIVISOR: usize = 2048;
+/// The extracted columns of frequent paths whose long values repeat may take this further part of the stored columns.
+const FREQUENT_DIVISOR: usize = 2;
 /// A page is irregular if it has this many shapes of JSON or `logfmt`, and one for this many rows.
 const IRREGULAR_SHAPES_MIN: usize = 64;
 const IRREGULAR_ROWS_MAX: usize = 8;
@@ -23,6 +25,15 @@ const REPEATED_OBJECTS_MAX: usize = 8;
 const EXCESS_DIVISOR: usize = 5;
 /// The bytes that a payload takes in the index.
 const CHUNK_BYTES: usize = 8;
+
+/// The bytes that a path index and its extracted columns may take.
+#[derive(Clone, Copy)]
+pub(super) struct Budget {
+    /// For any paths.
+    pub(super) general: usize,
+    /// In addition, for frequent paths whose long values repeat.
+    pub(super) frequent: usize,
+}
 
 /// A page whose columns are written.
 pub(super) struct Sizes<'a> {
@@ -46,14 +57,16 @@ impl Sizes<'_> {
     }
 
     /// Returns whether queries would spend much on the shapes of the `description`, or on objects in slots.
-    pub(super) fn needs_directory(&self, description: &[u8], columns: &Columns<'_>) -> bool {
+    pub(super) fn needs_path_index(&self, description: &[u8], columns: &Columns<'_>) -> bool {
         description.len() > SHORT_BYTES_MAX && self.keyed_shapes() * 2 > self.shaped.shapes.len()
             || columns.columns.iter().any(|column| column.has_objects)
     }
 
-    /// Returns the bytes that a directory and its copies may take.
-    pub(super) fn budget(&self, out: &mut Output<'_>) -> Result<usize, WriteError> {
-        Ok((self.as_columns(out)? / STORED_DIVISOR).max(self.lines.len() / LINES_DIVISOR))
+    /// Returns the budget of a page that has `room` for so many more bytes.
+    pub(super) fn budget(&self, room: usize, out: &mut Output<'_>) -> Result<Budget, WriteError> {
+        let stored = self.as_columns(out)?;
+        let general = (stored / STORED_DIVISOR).max(self.lines.len() / LINES_DIVISOR).min(room);
+        Ok(Budget { general, frequent: (stored / FREQUENT_DIVISOR).min(room - general) })
     }
 
     fn keyed_shapes(&self) -> usize {

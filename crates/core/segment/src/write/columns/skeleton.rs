@@ -1,6 +1,8 @@
 //! Cuts a message into its *skeleton* and its values: words with a digit and, in plain text, quoted strings.
 //!
 //! A skeleton is written like a shape, with a mark and an ending in place of each value.
+//!
+//! So `sent 512 bytes to "db"` has the skeleton `sent _ bytes to "_"`. Log parsers call that a template.
 
 use skald_model::swar::{self, below, equal, splat};
 

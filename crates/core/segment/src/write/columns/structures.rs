@@ -22,7 +22,7 @@ const RECENT: usize = 4;
 /// Longer lines, and lines with more values, are kept whole.
 const LINE_BYTES_MAX: usize = 256 << 10;
 pub(super) const VALUES_MAX: usize = 4096;
-/// In a page with more structures, the lines of those with few rows are cut again in less detail.
+/// In a page with more structures, the lines of structures with few rows are cut again in less detail.
 const STRUCTURES_MAX: usize = 48;
 const RARE_ROWS: u32 = 4;
 

@@ -44,7 +44,7 @@ pub(super) enum Form<'l> {
 /// Returns the timestamp of the row at a position of a column.
 pub(super) type Timestamps<'t> = &'t dyn Fn(usize) -> i64;
 
-/// Writes a column of at least one text. Those within objects have no `timestamp`, and no type but numbers.
+/// Writes a column of at least one text. Columns within objects have no `timestamp`, and no type but numbers.
 pub(super) fn put<'l>(
     texts: &[&'l [u8]],
     timestamp: Option<Timestamps<'_>>,

@@ -7,7 +7,7 @@ use skald_cache::PAGE_KIND;
 use skald_logql::{MatchOp, Matcher, Reservation};
 use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, StreamRange, TimeRange, TimeSet};
 use skald_planner::{Action, Slice, StreamTable};
-use skald_segment::{DescriptionCache, Histogram, SectionEntry, SectionIndex, Stream, StreamSet, Streams};
+use skald_segment::{Histogram, PartCache, SectionEntry, SectionIndex, Stream, StreamSet, Streams};
 use skald_server::TimeSlice;
 use skald_wire::pb;
 
@@ -33,7 +33,7 @@ pub(crate) struct Section {
     pub(crate) entry: SectionEntry,
     pub(crate) content: ContentHash,
     pub(crate) index: Arc<SectionIndex>,
-    pub(crate) descriptions: Arc<dyn DescriptionCache>,
+    pub(crate) descriptions: Arc<dyn PartCache>,
     /// Whether its rows may have duplicates in other sections and in ingesters.
     pub(crate) unfolded: bool,
     is_in_memory: bool,

@@ -1,6 +1,6 @@
 //! Builds a unit in three passes, none of which holds it in memory.
 //!
-//! 1. [`UnitBuilder`] reads the sections' indexes, which give the directory and the number of stripes.
+//! 1. [`UnitBuilder`] reads the sections' indexes, which give the header and the number of stripes.
 //! 2. [`Transposer`] reads each section's filters once. The caller takes its output in *runs*, and stores them.
 //! 3. [`Unit::join_runs`] makes each part from one range of every run.
 
@@ -10,19 +10,19 @@ use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{
-    directory::{DirectoryWriter, SectionFilters},
+    header::{HeaderWriter, SectionFilters},
     list::{Unit, UnitExtent},
     stripe::{self, Stripe, TABLES},
 };
 use crate::{
     error::{Fault, SegmentError},
     indexes::filter::{
-        directory::{FilterDirectory, StripeShare, Table},
+        header::{FilterHeader, StripeShare, Table},
         writer,
     },
 };
 
-/// Size of the directory and the tables of labels from which a unit tells nothing of further sections. Ordinary directories
+/// Size of the header and the tables of labels from which a unit tells nothing of further sections. Ordinary headers
 /// have ten bytes for each page, but logs can have any number of metadata keys and streams.
 const COLLECTED_BYTES_MAX: usize = 16 << 20;
 
@@ -30,7 +30,7 @@ const COLLECTED_BYTES_MAX: usize = 16 << 20;
 #[derive(Debug, Default)]
 pub struct UnitBuilder {
     sections: Vec<u64>,
-    directory: DirectoryWriter,
+    header: HeaderWriter,
     sources: VecDeque<Source>,
     label_bytes: usize,
 }
@@ -41,9 +41,9 @@ struct Source {
     id: u64,
     /// Its filters in its object.
     area: Range<u64>,
-    directory: Arc<FilterDirectory>,
+    header: Arc<FilterHeader>,
     /// The filters of its label values, with their bytes.
-    labels: (FilterDirectory, Vec<u8>),
+    labels: (FilterHeader, Vec<u8>),
 }
 
 impl UnitBuilder {
@@ -51,23 +51,22 @@ impl UnitBuilder {
     pub(crate) fn add(&mut self, id: u64, filters: Option<SectionFilters<'_>>) {
         assert!(self.sections.last().is_none_or(|&last| last < id), "sections come in ascending order");
         self.sections.push(id);
-        let filters = filters.filter(|_| self.directory.bytes() + self.label_bytes < COLLECTED_BYTES_MAX);
+        let filters = filters.filter(|_| self.header.bytes() + self.label_bytes < COLLECTED_BYTES_MAX);
         let labels = filters.as_ref().and_then(|filters| writer::of_labels(&filters.label_values));
-        let Some((filters, labels)) = filters.zip(labels) else { return self.directory.add_unknown() };
-        self.directory.add(&filters, &labels.0.pages[0]);
+        let Some((filters, labels)) = filters.zip(labels) else { return self.header.add_unknown() };
+        self.header.add(&filters, &labels.0.pages[0]);
         self.label_bytes += labels.1.len();
-        let area = filters.directory.area(filters.data_offset);
-        self.sources.push_back(Source { id, area, directory: filters.directory, labels });
+        let area = filters.header.area(filters.data_offset);
+        self.sources.push_back(Source { id, area, header: filters.header, labels });
     }
 
     /// Begins the second pass.
     pub fn transpose(self) -> Transposer {
-        let pages =
-            || self.sources.iter().flat_map(|source| source.labels.0.pages.iter().chain(&source.directory.pages));
+        let pages = || self.sources.iter().flat_map(|source| source.labels.0.pages.iter().chain(&source.header.pages));
         let counts = TABLES.map(|table| stripe::count_for(pages().map(|page| table.of(page))));
         let pages = pages().count() as u64;
         let id = self.sections.iter().fold(0, |seed, id| xxh3_64_with_seed(&id.to_le_bytes(), seed));
-        let mut extents = vec![GrowingExtent { buffer: self.directory.finish(), ..GrowingExtent::default() }];
+        let mut extents = vec![GrowingExtent { buffer: self.header.finish(), ..GrowingExtent::default() }];
         extents.resize_with(1 + counts.iter().sum::<u32>() as usize, GrowingExtent::default);
         let unit = Unit { id, sections: self.sections, pages, stripes: counts, extents: Vec::new() };
         Transposer { unit, sources: self.sources, extents }
@@ -112,19 +111,19 @@ impl Transposer {
 
     /// Adds the bytes of the first of [`Transposer::areas`]. Returns the damage in them. A damaged table passes every key.
     pub fn add(&mut self, area: &[u8]) -> Vec<SegmentError> {
-        let Some(Source { area: place, directory, labels, .. }) = self.sources.pop_front() else { return Vec::new() };
+        let Some(Source { area: place, header, labels, .. }) = self.sources.pop_front() else { return Vec::new() };
         let mut damage = Vec::new();
-        for (directory, area) in [(&labels.0, &labels.1[..]), (&*directory, area)] {
-            let faults = TABLES.into_iter().filter_map(|table| self.add_table(directory, table, area).err());
+        for (header, area) in [(&labels.0, &labels.1[..]), (&*header, area)] {
+            let faults = TABLES.into_iter().filter_map(|table| self.add_table(header, table, area).err());
             damage.extend(faults.map(|fault| fault.at("text filters", place.start)));
         }
         damage
     }
 
-    fn add_table(&mut self, directory: &FilterDirectory, table: Table, area: &[u8]) -> Result<(), Fault> {
-        let sizes = || directory.pages.iter().map(|page| table.of(page));
+    fn add_table(&mut self, header: &FilterHeader, table: Table, area: &[u8]) -> Result<(), Fault> {
+        let sizes = || header.pages.iter().map(|page| table.of(page));
         let mut planes = vec![0; sizes().map(|size| size.bytes() as usize).sum()];
-        let gathered = gather_planes(directory, table, area, &mut planes);
+        let gathered = gather_planes(header, table, area, &mut planes);
         if gathered.is_err() {
             // Zeros satisfy every key. Zeros beside intact slots would not.
             planes.fill(0);
@@ -202,10 +201,10 @@ impl Unit {
 }
 
 /// Reads the stripes of a section's `table` from its `area`. Writes the tables to `planes` page by page, and plane by plane.
-fn gather_planes(directory: &FilterDirectory, table: Table, area: &[u8], planes: &mut [u8]) -> Result<(), Fault> {
+fn gather_planes(header: &FilterHeader, table: Table, area: &[u8], planes: &mut [u8]) -> Result<(), Fault> {
     let disagreement = Fault::Malformed("a stripe and its tables disagree");
-    let stripes = directory.table(table);
-    let origin = directory.origin(table) - directory.origin(Table::Values);
+    let stripes = header.table(table);
+    let origin = header.origin(table) - header.origin(Table::Values);
     let planes = planes.as_chunks_mut::<8>().0;
     for (number, (bounds, &crc)) in (0..).zip(stripes.bounds.windows(2).zip(&stripes.crcs)) {
         let bytes = area.get((origin + bounds[0]) as usize..(origin + bounds[1]) as usize).ok_or(disagreement)?;
@@ -215,7 +214,7 @@ fn gather_planes(directory: &FilterDirectory, table: Table, area: &[u8], planes:
         let mut words = bytes.as_chunks::<8>().0.iter();
         let share = StripeShare::new(number, stripes.count());
         let mut page_start = 0;
-        for size in directory.pages.iter().map(|page| table.of(page)) {
+        for size in header.pages.iter().map(|page| table.of(page)) {
             let plane_words = size.groups as usize;
             for group in share.groups(size) {
                 for plane in 0..usize::from(size.bits) {

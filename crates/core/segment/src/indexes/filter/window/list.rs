@@ -7,7 +7,7 @@ use skald_model::varint::{self, Reader};
 use crate::{
     encoding::format,
     error::{Fault, SegmentError},
-    indexes::filter::directory::{STRIPES_MAX, Table},
+    indexes::filter::header::{STRIPES_MAX, Table},
 };
 
 const MAGIC: &[u8] = b"SKALDFLT";
@@ -26,15 +26,15 @@ pub struct UnitList {
 pub struct Unit {
     pub(super) id: u64,
     pub(super) sections: Vec<u64>,
-    /// Number of pages in the directory, with one more for the labels of each section.
+    /// Number of pages in the header, with one more for the labels of each section.
     pub(super) pages: u64,
     /// Number of stripes of words, identifiers and values.
     pub(super) stripes: [u32; 3],
-    /// The directory, then all stripes.
+    /// The header, then all stripes.
     pub(super) extents: Vec<UnitExtent>,
 }
 
-/// The place of a unit's directory or of one of its stripes.
+/// The place of a unit's header or of one of its stripes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnitExtent {
     /// Number of the part.

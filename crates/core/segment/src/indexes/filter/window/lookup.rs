@@ -1,6 +1,6 @@
 //! Looks up a query in a unit.
 //!
-//! The directory and the stripes are fetched together, so the stripes are chosen for the pages of which the query requires
+//! The header and the stripes are fetched together, so the stripes are chosen for the pages of which the query requires
 //! most. Any other key counts as present.
 
 use std::{collections::HashMap, iter::once};
@@ -9,15 +9,15 @@ use bytes::Bytes;
 use skald_model::LineCondition;
 
 use super::{
-    directory::{UnitDirectory, UnitPage, UnitSection},
+    header::{UnitHeader, UnitPage, UnitSection},
     list::{Unit, UnitExtent},
     stripe::{self, Stripe},
 };
 use crate::{
     error::{Fault, SegmentError},
     indexes::filter::{
-        directory::{PageTables, Table},
         grams::Short,
+        header::{PageTables, Table},
         needles::{KeyTest, Selectivity},
     },
 };
@@ -61,7 +61,7 @@ impl Requirement<'_> {
         !self.keys(&Selectivity { bits: usize::MAX, ids_alone_from: None }).is_empty()
     }
 
-    /// Returns the keys to look up, those of the most selective table first.
+    /// Returns the keys to look up, beginning with the most selective table.
     fn keys(&self, selectivity: &Selectivity) -> Vec<(Table, u32)> {
         let test = KeyTest::new(&self.condition, selectivity).with_values(&self.values, |_| Some(0));
         let test = KeyTest::All(vec![test, KeyTest::new(&self.with_labels, selectivity)]);
@@ -127,7 +127,7 @@ impl UnitLookup {
             }
         }
         let keys = keys.iter().map(Vec::len).max().unwrap_or(0);
-        // Without a stripe, the directory still rules out the pages whose tables have no keys.
+        // Without a stripe, the header still rules out the pages whose tables have no keys.
         (keys > 0 && (is_complete || !stripes.is_empty())).then(|| Self {
             unit: unit.clone(),
             selectivity,
@@ -153,7 +153,7 @@ impl UnitLookup {
         numbers.map(|number| &self.unit.extents[number])
     }
 
-    /// Returns the verdicts on the sections that are `wanted`, by their ids. It has none on those without filters.
+    /// Returns the verdicts on the sections that are `wanted`, by their ids. Sections without filters get none.
     /// `fetched` has the bytes of [`UnitLookup::extents`].
     ///
     /// # Errors
@@ -171,19 +171,19 @@ impl UnitLookup {
         for (extent, bytes) in self.extents().zip(fetched) {
             extent.check(bytes).map_err(|fault| fault.at("window filter", extent.range.start))?;
         }
-        let directory = UnitDirectory::decode(&fetched[0], self.unit.sections.len());
-        let directory = directory.ok_or_else(|| malformed("directory"))?;
+        let header = UnitHeader::decode(&fetched[0], self.unit.sections.len());
+        let header = header.ok_or_else(|| malformed("header"))?;
         let disagreement = || malformed("a stripe and its tables disagree");
         let mut cursor = Cursor { lookup: self, rests: fetched[1..].iter().map(|bytes| &bytes[..]).collect() };
         let selectivity = &self.selectivity;
-        let mut tests = Tests { directory: &directory, selectivity, requirement, known: HashMap::new() };
+        let mut tests = Tests { header: &header, selectivity, requirement, known: HashMap::new() };
         let mut verdicts = Vec::new();
-        for (&id, section) in self.unit.sections.iter().zip(&directory.sections) {
+        for (&id, section) in self.unit.sections.iter().zip(&header.sections) {
             if is_wanted(id) && !section.pages.is_empty() {
                 verdicts.push((id, tests.judge(section, &mut cursor).ok_or_else(disagreement)?));
                 continue;
             }
-            let pages = directory.pages[section.pages.clone()].iter().map(|page| &page.tables);
+            let pages = header.pages[section.pages.clone()].iter().map(|page| &page.tables);
             once(&section.label_tables)
                 .chain(pages)
                 .try_for_each(|tables| cursor.skip(tables))
@@ -230,7 +230,7 @@ impl Cursor<'_> {
 
 /// The tests of pages. Most pages have the same facts as many others.
 struct Tests<'a, F> {
-    directory: &'a UnitDirectory<'a>,
+    header: &'a UnitHeader<'a>,
     selectivity: &'a Selectivity,
     requirement: F,
     known: HashMap<([bool; 3], u32, u32), PageTest>,
@@ -249,21 +249,21 @@ impl<'q, F: Fn(PageFacts<'_>) -> Requirement<'q>> Tests<'_, F> {
 
     /// Tests the pages of the `section` at the `cursor`, and moves on to the next. Returns `None` if a stripe is too short.
     fn judge(&mut self, section: &UnitSection, cursor: &mut Cursor<'_>) -> Option<Verdict> {
-        let directory = self.directory;
+        let header = self.header;
         let at_labels = cursor.clone();
         cursor.skip(&section.label_tables)?;
-        let pages = &directory.pages[section.pages.clone()];
+        let pages = &header.pages[section.pages.clone()];
         let mut verdict =
             Verdict { passing: Vec::new(), pages: pages.len() as u32, is_final: cursor.lookup.is_complete };
         for (number, page) in (0..).zip(pages) {
             let PageTest { test, with_labels, is_strictest } = self.of(section, page);
-            let in_page = |test: &KeyTest| cursor.passes(test, &page.tables, &directory.sets[page.covered as usize]);
+            let in_page = |test: &KeyTest| cursor.passes(test, &page.tables, &header.sets[page.covered as usize]);
             let in_labels = |test: &KeyTest| at_labels.passes(test, &section.label_tables, &[]);
             if in_page(test) && with_labels.holds_if(&|literal| in_page(literal) || in_labels(literal)) {
                 verdict.passing.push(number);
                 // The words that long identifiers make needless are all that some pages have.
                 let has_only_words = page.tables.ids.bits == 0 && page.tables.words.bits > 0;
-                // The label may be that of a stream in another page.
+                // The label may belong to a stream in another page.
                 let needs_labels = !with_labels.holds_if(&in_page);
                 // The stripes are fetched for the usual spellings alone.
                 let needs_spellings = page.tables.may_have_folded() && test.has_folded();
@@ -279,12 +279,12 @@ impl<'q, F: Fn(PageFacts<'_>) -> Requirement<'q>> Tests<'_, F> {
         if self.known.len() > Self::KNOWN_MAX {
             self.known.clear();
         }
-        let directory = self.directory;
+        let header = self.header;
         // The unit may have been built by an older release than its sections.
         let resolves_escapes = page.tables.resolves_escapes() && section.label_tables.resolves_escapes();
         self.known.entry(([is_verbatim, covers_metadata, resolves_escapes], labels, page.keys)).or_insert_with(|| {
-            let has_label = |name: &str| directory.has(labels, name);
-            let has_metadata = |name: &str| directory.has(page.keys, name);
+            let has_label = |name: &str| header.has(labels, name);
+            let has_metadata = |name: &str| header.has(page.keys, name);
             let facts = PageFacts {
                 is_verbatim,
                 covers_metadata,
@@ -295,7 +295,7 @@ impl<'q, F: Fn(PageFacts<'_>) -> Requirement<'q>> Tests<'_, F> {
             let required = (self.requirement)(facts);
             let is_strictest = required == (self.requirement)(PageFacts { has_label: &|_| false, ..facts });
             let test = KeyTest::new(&required.condition, self.selectivity);
-            let test = test.with_values(&required.values, |name| directory.name_number(name));
+            let test = test.with_values(&required.values, |name| header.name_number(name));
             PageTest { test, with_labels: KeyTest::new(&required.with_labels, self.selectivity), is_strictest }
         })
     }

@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use crate::indexes::filter::{
-    directory::{STRIPES_MAX, Table},
+    header::{STRIPES_MAX, Table},
     ribbon::{self, TableSize},
 };
 

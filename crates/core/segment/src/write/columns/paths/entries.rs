@@ -1,4 +1,4 @@
-//! Encodes the values of one path. Those that shapes show keep their columns, and those within slots get copies.
+//! Encodes the values of one path. Values that shapes show keep their columns, and values within slots are extracted.
 
 use hashbrown::HashSet;
 use skald_model::varint;
@@ -9,7 +9,7 @@ use crate::{
         ending::Ending,
         paths::{
             Located, ValueType,
-            format::{COPIES, HAS_PRESENCE, PAYLOADS},
+            format::{EXTRACTED, HAS_PRESENCE, PAYLOADS},
         },
         shapes::MARK,
     },
@@ -19,16 +19,22 @@ use crate::{
     write::columns::{output::Output, values},
 };
 
-/// The stored bytes of an entry for a copy, without its values and codes.
-const COPY_BYTES: usize = 16;
-/// Copies whose distinct values have more bytes are not even estimated.
+/// The stored bytes of an entry for an extracted column, without its values and codes.
+const ENTRY_BYTES: usize = 16;
+/// A path whose values do not repeat is not extracted if its distinct values have more bytes.
 const DISTINCT_BYTES_MAX: usize = 64 << 10;
-/// Identifiers get none: few queries count by them, and all queries of copies would fetch them. A path has identifiers if it has
-/// this many strings, of which three in four are distinct, and these take this many bytes for each value.
+/// The values of a path repeat if it has this many for each distinct one.
+const REPEATS_MIN: usize = 2;
+/// A path is frequent if one in this many rows has it.
+const FREQUENT_ROWS_DIVISOR: usize = 2;
+/// Values of this mean length are long. Shorter ones have small dictionaries, and so a fair chance in the general budget.
+const LONG_BYTES_MIN: usize = 16;
+/// Identifiers are not extracted: few queries count by them, and every query of an extracted column would fetch them. A path has
+/// identifiers if it has this many strings, of which three in four are distinct, and these take this many bytes for each value.
 const IDENTIFIERS_MIN: usize = 32;
 const IDENTIFIER_BYTES_MIN: usize = 8;
-/// A pooled column gets a copy up to this estimate, because a query would decompress the whole pool for its few values.
-const POOLED_COPY_BYTES_MAX: usize = 128;
+/// A pooled column is extracted up to this estimate, because a query would decompress the whole pool for its few values.
+const POOLED_BYTES_MAX: usize = 128;
 /// Fewer queries read arrays, so their rows count this many times less.
 const ARRAY_DIVISOR: f32 = 4.0;
 
@@ -37,11 +43,13 @@ pub(super) struct Listing {
     pub(super) path: usize,
     /// The entries for the values that shapes show.
     shown: Vec<u8>,
-    /// The pooled columns among them that get a copy, each with the place for its location in `shown`.
+    /// The pooled columns among them that are extracted, each with the place for its location in `shown`.
     pooled: Vec<(usize, usize)>,
     /// True if the path has only arrays. Otherwise these are left out.
     is_of_arrays: bool,
-    rows: usize,
+    pub(super) rows: usize,
+    /// True if its values within slots have a claim on the budget for frequent long paths.
+    pub(super) is_frequent_and_long: bool,
     /// The estimated stored bytes.
     pub(super) estimate: usize,
 }
@@ -78,7 +86,7 @@ impl Leaf {
 
 impl Listing {
     /// Returns `None` if a row may have two values of the path, if it shares a column with another, or if its values within
-    /// slots are not worth a copy.
+    /// slots are not worth extracting.
     pub(super) fn of(tree: &Tree<'_>, number: usize, page: PageValues<'_, '_>) -> Option<Self> {
         let path = &tree.paths[number];
         if !path.has_scalars && !path.has_arrays || path.leaves.windows(2).any(|pair| pair[0].0 == pair[1].0) {
@@ -92,25 +100,35 @@ impl Listing {
         }
 
         let is_of_arrays = !path.has_scalars;
-        let mut listing =
-            Self { path: number, shown: Vec::new(), pooled: Vec::new(), is_of_arrays, rows: 0, estimate: 0 };
+        let mut listing = Self {
+            path: number,
+            shown: Vec::new(),
+            pooled: Vec::new(),
+            is_of_arrays,
+            rows: 0,
+            is_frequent_and_long: false,
+            estimate: 0,
+        };
         for entry in path.entries.iter().filter(|entry| (entry.value_type == ValueType::Array) == is_of_arrays) {
             put_start(&mut listing.shown, entry.value_type as u8, entry.text, &entry.codes, tree.rows_of_codes.len());
             for &number in entry.columns {
                 let (located, column) = (page.outline.column(number, entry)?, &page.columns.columns[number]);
-                let copy = column.is_pooled.then(|| estimate(column.texts.iter().copied())).flatten();
-                match copy.filter(|&bytes| bytes <= POOLED_COPY_BYTES_MAX) {
-                    Some(bytes) => {
+                match if column.is_pooled { estimate(column.texts.iter().copied()) } else { None } {
+                    Some(Estimate { bytes, .. }) if bytes <= POOLED_BYTES_MAX => {
                         listing.pooled.push((listing.shown.len(), number));
                         listing.estimate += bytes;
                     }
-                    None => put_column(&mut listing.shown, &located),
+                    _ => put_column(&mut listing.shown, &located),
                 }
             }
             listing.rows += entry.codes.iter().map(|&code| tree.rows_of_codes[usize::from(code)].len()).sum::<usize>();
         }
         listing.rows += path.leaves.len();
-        listing.estimate += listing.shown.len() / COMPRESSION + estimate(path.leaves.iter().map(|(_, value)| *value))?;
+        let leaves = estimate(path.leaves.iter().map(|(_, value)| *value))?;
+        listing.estimate += listing.shown.len() / COMPRESSION + leaves.bytes;
+        let (count, bytes) = (path.leaves.len(), path.leaves.iter().map(|(_, value)| value.len()).sum::<usize>());
+        listing.is_frequent_and_long =
+            leaves.repeats && count * FREQUENT_ROWS_DIVISOR >= page.codes.len() && bytes >= count * LONG_BYTES_MIN;
         Some(listing)
     }
 
@@ -121,19 +139,19 @@ impl Listing {
             / if self.is_of_arrays { ARRAY_DIVISOR } else { 1.0 }
     }
 
-    /// Returns the entries, and appends the stored parts of their copies to `copies`.
+    /// Returns the entries, and appends the stored parts of their extracted columns to `extracted`.
     pub(super) fn encode(
         &self,
         tree: &Tree<'_>,
         page: PageValues<'_, '_>,
-        copies: &mut Vec<u8>,
+        extracted: &mut Vec<u8>,
         out: &mut Output<'_>,
     ) -> Result<Vec<u8>, WriteError> {
         let (mut entries, mut done) = (Vec::new(), 0);
         for &(at, column) in &self.pooled {
             entries.extend_from_slice(&self.shown[std::mem::replace(&mut done, at)..at]);
             values::put(&page.columns.columns[column].texts, None, out)?;
-            put_copy(&mut entries, copies, out);
+            put_extracted(&mut entries, extracted, out);
         }
         entries.extend_from_slice(&self.shown[done..]);
         let kinds: &[Leaf] = if self.is_of_arrays { &[Leaf::Array] } else { &[Leaf::String, Leaf::Bare, Leaf::Null] };
@@ -152,21 +170,21 @@ impl Listing {
             put_start(&mut entries, tag, &text, &codes, has_code.len());
             if rows.len() < rows_of_codes {
                 out.put_codes(&presence(&rows, page.codes, &has_code, rows_of_codes))?;
-                put_copy(&mut entries, copies, out);
+                put_extracted(&mut entries, extracted, out);
             }
             if kind == Leaf::String {
                 texts.iter_mut().for_each(|text| *text = &text[1..text.len() - 1]);
             }
             if kind != Leaf::Null {
                 values::put(&texts, None, out)?;
-                put_copy(&mut entries, copies, out);
+                put_extracted(&mut entries, extracted, out);
             }
         }
         Ok(entries)
     }
 }
 
-/// Returns a bit for each of the `count` rows whose code is one of those in `has_code`. Those of the ascending `rows` are set.
+/// Returns a bit for each of the `count` rows whose code is set in `has_code`. The bits of the ascending `rows` are set.
 fn presence(rows: &[u32], codes: &[u16], has_code: &[bool], count: usize) -> Vec<u8> {
     let mut bits = vec![0; count.div_ceil(8)];
     let (mut done, mut bit) = (0, 0);
@@ -178,22 +196,32 @@ fn presence(rows: &[u32], codes: &[u16], has_code: &[bool], count: usize) -> Vec
     bits
 }
 
-/// Returns the estimated stored bytes of a copy of `values`, or `None` if they are too many, or identifiers.
-fn estimate<'v>(values: impl ExactSizeIterator<Item = &'v [u8]>) -> Option<usize> {
+/// What extracting some values would cost.
+struct Estimate {
+    /// The stored bytes.
+    bytes: usize,
+    repeats: bool,
+}
+
+/// Returns `None` if the `values` are too many to extract, or identifiers.
+fn estimate<'v>(values: impl ExactSizeIterator<Item = &'v [u8]>) -> Option<Estimate> {
     let count = values.len();
     let mut distinct: HashSet<&[u8], BuildSliceHasher> = HashSet::default();
     let (mut bytes, mut changes, mut previous) = (0, 0, None);
     for value in values.filter(|&value| previous.replace(value) != Some(value)) {
         changes += 1;
         bytes += if distinct.insert(value) { value.len() } else { 0 };
-        (bytes <= DISTINCT_BYTES_MAX).then_some(())?;
+        if bytes > DISTINCT_BYTES_MAX && distinct.len() * REPEATS_MIN > count {
+            return None;
+        }
     }
     let hardly_repeat = count >= IDENTIFIERS_MIN && distinct.len() * 4 > count * 3;
     // Long numbers are mostly measurements, which queries unwrap.
     if hardly_repeat && bytes >= count * IDENTIFIER_BYTES_MIN && distinct.iter().any(|value| value.contains(&b'"')) {
         return None;
     }
-    Some(distinct.len().checked_ilog2().map_or(0, |bits| COPY_BYTES + bytes / 3 + changes * bits as usize / 8))
+    let bytes = distinct.len().checked_ilog2().map_or(0, |bits| ENTRY_BYTES + bytes / 3 + changes * bits as usize / 8);
+    Some(Estimate { bytes, repeats: distinct.len() * REPEATS_MIN <= count })
 }
 
 /// Appends an entry up to its columns. The page has the codes below `end`.
@@ -215,11 +243,11 @@ fn put_start(out: &mut Vec<u8>, tag: u8, text: &[u8], codes: &[u16], end: usize)
     }
 }
 
-/// Ends the current column of `out` as a copy.
-fn put_copy(entries: &mut Vec<u8>, copies: &mut Vec<u8>, out: &mut Output<'_>) {
+/// Ends the current column of `out` as an extracted column.
+fn put_extracted(entries: &mut Vec<u8>, extracted: &mut Vec<u8>, out: &mut Output<'_>) {
     let (head, data) = out.take_column();
-    let (chunk, offset) = if data.is_empty() { (None, 0) } else { (Some(Column::COPIES), copies.len() as u32) };
-    copies.extend_from_slice(&data);
+    let (chunk, offset) = if data.is_empty() { (None, 0) } else { (Some(Column::EXTRACTED), extracted.len() as u32) };
+    extracted.extend_from_slice(&data);
     put_column(entries, &Located { chunk, offset, head: head.into(), in_pool: 0 });
 }
 
@@ -227,7 +255,7 @@ pub(super) fn put_column(out: &mut Vec<u8>, Located { chunk, offset, head, in_po
     let chunk = match chunk {
         None => 0,
         Some(Column::Payload(number)) => PAYLOADS + u64::from(*number),
-        Some(_) => COPIES,
+        Some(_) => EXTRACTED,
     };
     [chunk, u64::from(*offset), *in_pool as u64].into_iter().for_each(|number| varint::put_u64(out, number));
     varint::put_bytes(out, head);

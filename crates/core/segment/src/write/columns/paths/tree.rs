@@ -1,4 +1,4 @@
-//! All paths of a page: those of its shapes, and those within its objects in slots.
+//! All paths of a page: in its shapes, and within its objects in slots.
 
 use hashbrown::HashMap;
 use skald_model::{

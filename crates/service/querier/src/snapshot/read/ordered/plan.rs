@@ -76,7 +76,7 @@ impl OrderedRead {
         };
         let mut sections: Vec<Pages> = sections.into_iter().map(|pruned| pruned.into_pages(candidates)).collect();
         let store = &self.context.attempt.storage.fetcher.thresholds.store;
-        let may_prefilter = self.context.attempt.storage.trusts_dry_runs;
+        let may_prefilter = self.context.attempt.storage.trusts_plans;
         let testable = |pages: &mut Pages| pages.extract_if(.., |page| may_prefilter && self.can_test(page)).collect();
         let mut prefiltered: Vec<Pages> = sections.iter_mut().map(testable).collect();
         let is_late = store.materialises_late(prefiltered.iter().flatten().map(|page| page.plan().bytes()).sum());

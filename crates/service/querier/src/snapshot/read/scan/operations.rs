@@ -25,7 +25,7 @@ impl ScanRequest {
     /// Returns the pages of `sections`, of which those are fetched whole that no operation would make cheaper.
     pub(super) fn pages(&self, context: &ReadContext, sections: Vec<SectionPages>) -> Vec<Page> {
         let mut pages: Vec<Page> = sections.into_iter().flat_map(|section| section.into_pages(|_| ())).collect();
-        if !context.attempt.storage.trusts_dry_runs {
+        if !context.attempt.storage.trusts_plans {
             return pages;
         }
         let bytes = pages.iter().map(|page| page.plan().bytes()).sum();
@@ -35,7 +35,7 @@ impl ScanRequest {
             let plan = page.plan();
             page.is_whole = match (self.is_grouped(page), plan.has_columns()) {
                 (true, _) if plan.is_decided_by_hits() => false,
-                (true, true) if plan.has_directory() && reads_paths => false,
+                (true, true) if plan.has_path_index() && reads_paths => false,
                 // A head in the index names its columns without a round trip.
                 (true, true) => !is_late && plan.has_description_apart(),
                 (true, false) => self.need.needs_lines,
@@ -98,7 +98,7 @@ impl<C: Consumer> Answering<(), C> for ScanRequest {
 
     fn deliver(&self, mut page: Page, answer: Grouped, outlet: &mut Outlet<'_, C>) -> Result<(), Failure> {
         let attempt = &outlet.context.attempt;
-        let PageGroups { searched, metadata_bytes, mut groups, has_used_directory, .. } = match answer {
+        let PageGroups { searched, metadata_bytes, mut groups, has_used_path_index, .. } = match answer {
             Grouped::Groups(groups) => groups,
             Grouped::Rows(matching) => return outlet.matching(matching),
         };
@@ -106,7 +106,7 @@ impl<C: Consumer> Answering<(), C> for ScanRequest {
             Some(bytes) => attempt.meter(searched as u64, bytes, bytes)?,
             None => attempt.meter_share(page.plan(), searched as u64)?,
         }
-        add(&attempt.cost.pages_read_by_paths, has_used_directory.into());
+        add(&attempt.cost.pages_read_by_paths, has_used_path_index.into());
         let mut whole_rows = 0;
         for first in (0..self.fields.iter().flatten().count()).step_by(SELECTORS_AT_ONCE) {
             if first > 0 {

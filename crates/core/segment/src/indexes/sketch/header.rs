@@ -20,11 +20,11 @@ pub(crate) struct Batch {
 
 /// The batches of a section, from its first page on and without gaps.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct SketchDirectory {
+pub(crate) struct SketchHeader {
     pub(crate) batches: Vec<Batch>,
 }
 
-impl SketchDirectory {
+impl SketchHeader {
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         varint::put_u64(out, self.batches.len() as u64);
         for Batch { pages, bytes, crc } in &self.batches {
@@ -34,7 +34,7 @@ impl SketchDirectory {
         }
     }
 
-    /// Decodes the output of [`SketchDirectory::encode`]. Returns `None` if it is malformed or disagrees with `pages`.
+    /// Decodes the output of [`SketchHeader::encode`]. Returns `None` if it is malformed or disagrees with `pages`.
     pub(crate) fn decode(bytes: &[u8], pages: &[PageMeta]) -> Option<Self> {
         let chunk = pages.last()?.chunks.iter().find(|chunk| chunk.column == Column::SKETCHES)?;
         let mut reader = Reader::new(bytes);

@@ -31,7 +31,7 @@ const COVERS_METADATA: u8 = 1;
 pub(super) struct PageTables {
     pub(super) words: TableSize,
     pub(super) ids: TableSize,
-    /// Fraction of identifier keys in the table, out of 256. A page with too many keys keeps those with the smallest
+    /// Fraction of identifier keys in the table, out of 256. A page with too many keys keeps the keys with the smallest
     /// low byte. Greater numbers announce further keys, which release 1.0.0 need not know: see [`PageTables::extended`].
     pub(super) ids_kept: u16,
     pub(super) values: TableSize,
@@ -180,7 +180,7 @@ impl StripeShare {
 
 /// Text filters of one section.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct FilterDirectory {
+pub(crate) struct FilterHeader {
     /// Offset of the text filters in the section's data. They follow the pages.
     pub(crate) offset: u64,
     /// True if the words and identifiers tables also have the keys of all metadata values.
@@ -196,7 +196,7 @@ pub(crate) struct FilterDirectory {
     pub(super) covered: Vec<Vec<u32>>,
 }
 
-impl FilterDirectory {
+impl FilterHeader {
     /// Returns the size of the values tables.
     pub(crate) fn value_bytes(&self) -> u64 {
         self.values.bounds.last().copied().unwrap_or(0)
@@ -350,7 +350,7 @@ pub(super) fn take_size(reader: &mut Reader<'_>, planes_max: u8) -> Option<Table
     Some(TableSize { bits, groups })
 }
 
-fn decode(reader: &mut Reader<'_>) -> Option<FilterDirectory> {
+fn decode(reader: &mut Reader<'_>) -> Option<FilterHeader> {
     let offset = reader.u64()?;
     let mut pages = Vec::new();
     for _ in 0..reader.count()? {
@@ -368,7 +368,7 @@ fn decode(reader: &mut Reader<'_>) -> Option<FilterDirectory> {
         [COVERS_METADATA] => true,
         _ => return None,
     };
-    Some(FilterDirectory { offset, covers_metadata, pages, words, ids, ..FilterDirectory::default() })
+    Some(FilterHeader { offset, covers_metadata, pages, words, ids, ..FilterHeader::default() })
 }
 
 #[cfg(test)]

@@ -68,7 +68,7 @@ pub(super) struct IndexedPage {
     pub(super) codes: StoredPart,
 }
 
-/// The directory of a section's full-text index.
+/// The header of a section's full-text index.
 #[derive(Clone, Debug, Default)]
 pub struct FullTextIndex {
     /// The name of the section, for errors.

@@ -6,14 +6,14 @@ use super::{NameId, Names};
 
 /// The stream labels and the metadata of a run, under their visible names. Metadata is either in columns or sparse.
 #[derive(Debug)]
-pub struct StreamView<'a> {
+pub struct BaseLabels<'a> {
     pub labels: &'a Labels,
     // `SmallVec` would make the lifetime invariant.
     pub(super) stream: Vec<(NameId, &'a str)>,
     pub(super) metadata: Vec<(NameId, &'a MetadataColumn)>,
     /// Metadata values that have no column, sorted by row.
     sparse: Vec<(u32, NameId, &'a [u8])>,
-    /// Bloom filter of all names in the view. Most lookups are misses.
+    /// Bloom filter of all these names. Most lookups are misses.
     names: u64,
 }
 
@@ -22,8 +22,8 @@ pub(super) fn bit(name: NameId) -> u64 {
     1 << (name.0 % u64::BITS)
 }
 
-impl<'a> StreamView<'a> {
-    /// Creates the view of the ascending `rows` of a stream with these `labels`. If they were restored from a `stored`
+impl<'a> BaseLabels<'a> {
+    /// Collects the labels of the ascending `rows` of a stream with these `labels`. If they were restored from a `stored`
     /// stream, the metadata that holds its demoted labels is hidden.
     pub(crate) fn new(
         labels: &'a Labels,

@@ -1,4 +1,4 @@
-//! The lanes of one compactor, and the work that it does on request: forced rounds, changes of format, and parts for
+//! The queues of one compactor, and the work that it does on request: forced rounds, changes of format, and parts for
 //! other compactors.
 
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::{
     jobs::{Context, DiskReclaimer, Progress, ReformatJob},
     notify::{Announcer, Notifier},
     rewrite::GroupPart,
-    round::{Lane, Round, Scope},
+    round::{JobQueue, Round, Scope},
     rules::Rules,
     summary::FoldSummary,
     time::Now,
@@ -38,16 +38,16 @@ const ROUNDS_MAX: usize = 8;
 /// Times that a forced round frees the disk and goes on, after it has filled it with replaced objects.
 const RESUMPTIONS_MAX: usize = 16;
 
-/// The running lanes. Cheap to clone.
+/// The running queues. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Lanes {
+pub(crate) struct JobQueues {
     fold: WorkerHandle,
     merge: WorkerHandle,
     collect: WorkerHandle,
     /// `None` unless the store is a directory.
     reclaimer: Option<DiskReclaimer>,
     reformat: Arc<Mutex<ReformatJob>>,
-    /// Shares its rewriter with the lane of merges.
+    /// Shares its rewriter with the queue of merges.
     context: Arc<Context>,
     notifier: Notifier,
     announcer: Announcer,
@@ -57,20 +57,20 @@ pub(crate) struct Lanes {
     shutdown: CancellationToken,
 }
 
-impl Lanes {
+impl JobQueues {
     pub(crate) fn start(context: Context, notifier: Notifier, shutdown: CancellationToken) -> Self {
         let tasks = TaskTracker::new();
         let announcer = Announcer::default();
         let state = (announcer.clone(), notifier.clone());
         let announcing = restarting("announcer", state, |(it, notifier)| Box::pin(it.clone().run(notifier.clone())));
         tasks.spawn(shutdown.clone().run_until_cancelled_owned(announcing));
-        let [fold, merge, collect] = [Lane::Fold, Lane::Merge, Lane::Collect].map(|lane| {
+        let [fold, merge, collect] = [JobQueue::Fold, JobQueue::Merge, JobQueue::Collect].map(|queue| {
             let rewriter =
-                if lane == Lane::Merge { context.rewriter.clone() } else { context.rewriter.with_own_permits() };
+                if queue == JobQueue::Merge { context.rewriter.clone() } else { context.rewriter.with_own_permits() };
             let (worker, handle) =
-                Worker::new(lane, Context { rewriter, ..context.clone() }, notifier.clone(), announcer.clone());
+                Worker::new(queue, Context { rewriter, ..context.clone() }, notifier.clone(), announcer.clone());
             // A dropped job leaves unreferenced objects, just as a crash would.
-            let working = restarting("compactor lane", worker, |worker| Box::pin(worker.run()));
+            let working = restarting("compactor queue", worker, |worker| Box::pin(worker.run()));
             tasks.spawn(shutdown.clone().run_until_cancelled_owned(working));
             handle
         });
@@ -97,17 +97,17 @@ impl Lanes {
         }
     }
 
-    /// Stops all lanes and waits for them.
+    /// Stops all queues and waits for them.
     pub(crate) async fn shutdown(&self) {
         self.shutdown.cancel();
         self.tasks.close();
         self.tasks.wait().await;
     }
 
-    /// Runs a forced round of each lane and waits for them. They go on if the caller stops waiting.
+    /// Runs a forced round of each queue and waits for them. They go on if the caller stops waiting.
     pub(crate) async fn run_now(&self) -> Result<FoldSummary, CompactError> {
-        let lanes = self.clone();
-        self.detached(async move { lanes.run_with_room().await }).await
+        let queues = self.clone();
+        self.detached(async move { queues.run_with_room().await }).await
     }
 
     /// Returns the segment format that this compactor writes.
@@ -144,12 +144,12 @@ impl Lanes {
 
     async fn run_all(&self) -> Result<FoldSummary, CompactError> {
         let mut round = Round::default();
-        round.add(self.run_everywhere(Lane::Fold).await);
-        let (merged, collected) = join(self.run_everywhere(Lane::Merge), self.collect.run_now(Scope::All)).await;
+        round.add(self.run_everywhere(JobQueue::Fold).await);
+        let (merged, collected) = join(self.run_everywhere(JobQueue::Merge), self.collect.run_now(Scope::All)).await;
         round.add(merged);
         round.add(collected);
         if self.context.state.has_losses().await {
-            // The lane of merges may have healed or expired their rows. A review then frees their objects.
+            // The queue of merges may have healed or expired their rows. A review then frees their objects.
             round.add(self.fold.run_now(Scope::All).await);
             round.add(self.collect.run_now(Scope::All).await);
         }
@@ -157,7 +157,7 @@ impl Lanes {
         round.finish()
     }
 
-    /// Runs all lanes, and frees the disk of a directory store before and after.
+    /// Runs all queues, and frees the disk of a directory store before and after.
     async fn run_with_room(&self) -> Result<FoldSummary, CompactError> {
         let Some(reclaimer) = &self.reclaimer else { return self.run_all().await };
         let mut round = Round::default();
@@ -176,8 +176,8 @@ impl Lanes {
     }
 
     /// Has each compactor run its share of the folds or merges, and then does whatever they have left.
-    async fn run_everywhere(&self, lane: Lane) -> Result<FoldSummary, CompactError> {
-        let folds = lane == Lane::Fold;
+    async fn run_everywhere(&self, queue: JobQueue) -> Result<FoldSummary, CompactError> {
+        let folds = queue == JobQueue::Fold;
         let worker = if folds { &self.fold } else { &self.merge };
         let mut total = FoldSummary::default();
         let peers = self.notifier.division().peers;
@@ -204,7 +204,7 @@ impl Lanes {
 }
 
 #[async_trait]
-impl CompactorApi for Lanes {
+impl CompactorApi for JobQueues {
     async fn merge_part(&self, request: pb::MergePartRequest) -> Result<pb::MergePartResponse, RpcError> {
         let _accepted =
             self.parts.try_acquire().map_err(|_| RpcError::Exhausted("too many parts are waiting".into()))?;

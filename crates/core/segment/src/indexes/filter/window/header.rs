@@ -1,4 +1,4 @@
-//! The directory of a unit: the sizes of its pages' tables, and the names that decide which condition applies to a page.
+//! The header of a unit: the sizes of its pages' tables, and the names that decide which condition applies to a page.
 
 use std::{collections::HashMap, ops::Range, sync::Arc};
 
@@ -8,7 +8,7 @@ use skald_model::{
 };
 
 use crate::indexes::filter::{
-    directory::{FilterDirectory, PageTables, put_size, take_size},
+    header::{FilterHeader, PageTables, put_size, take_size},
     ribbon::{PLANES_MAX, VALUE_PLANES},
 };
 
@@ -17,7 +17,7 @@ const COVERS_METADATA: u8 = 2;
 
 /// The parts of a section's index that a unit is made from.
 pub(crate) struct SectionFilters<'a> {
-    pub(crate) directory: Arc<FilterDirectory>,
+    pub(crate) header: Arc<FilterHeader>,
     /// Offset of the section's data in the object.
     pub(crate) data_offset: u64,
     pub(crate) is_verbatim: bool,
@@ -29,9 +29,9 @@ pub(crate) struct SectionFilters<'a> {
     pub(crate) page_keys: Vec<Vec<u32>>,
 }
 
-/// Encodes a directory.
+/// Encodes a header.
 #[derive(Debug, Default)]
-pub(super) struct DirectoryWriter {
+pub(super) struct HeaderWriter {
     name_numbers: HashMap<Arc<str>, u32>,
     set_numbers: HashMap<Vec<u32>, u32>,
     names: Vec<u8>,
@@ -39,7 +39,7 @@ pub(super) struct DirectoryWriter {
     sections: Vec<u8>,
 }
 
-impl DirectoryWriter {
+impl HeaderWriter {
     pub(super) fn bytes(&self) -> usize {
         self.names.len() + self.sets.len() + self.sections.len()
     }
@@ -50,19 +50,19 @@ impl DirectoryWriter {
     }
 
     pub(super) fn add(&mut self, section: &SectionFilters<'_>, label_tables: &PageTables) {
-        let directory = &section.directory;
+        let header = &section.header;
         let labels = section.label_names.iter().map(|name| self.name_number(name)).collect();
         let labels = self.set_number(labels);
         let keys: Vec<u32> = section.metadata_keys.iter().map(|name| self.name_number(name)).collect();
         let renumbered = |set: &[u32]| set.iter().filter_map(|&key| keys.get(key as usize).copied()).collect();
-        varint::put_u64(&mut self.sections, directory.pages.len() as u64);
+        varint::put_u64(&mut self.sections, header.pages.len() as u64);
         let flag = |is_set, flag| if is_set { flag } else { 0 };
-        self.sections.push(flag(section.is_verbatim, VERBATIM) | flag(directory.covers_metadata, COVERS_METADATA));
+        self.sections.push(flag(section.is_verbatim, VERBATIM) | flag(header.covers_metadata, COVERS_METADATA));
         varint::put_u64(&mut self.sections, labels.into());
         put_tables(&mut self.sections, label_tables);
-        for (number, (tables, page_keys)) in directory.pages.iter().zip(&section.page_keys).enumerate() {
+        for (number, (tables, page_keys)) in header.pages.iter().zip(&section.page_keys).enumerate() {
             let page_keys = self.set_number(renumbered(page_keys));
-            let covered = self.set_number(renumbered(directory.covered.get(number).map_or(&[], Vec::as_slice)));
+            let covered = self.set_number(renumbered(header.covered.get(number).map_or(&[], Vec::as_slice)));
             let out = &mut self.sections;
             put_tables(out, tables);
             varint::put_u64(out, page_keys.into());
@@ -100,8 +100,8 @@ impl DirectoryWriter {
     }
 }
 
-/// A decoded directory.
-pub(super) struct UnitDirectory<'a> {
+/// A decoded header.
+pub(super) struct UnitHeader<'a> {
     name_numbers: HashMap<&'a str, u32>,
     /// Sets of the numbers of names, each ascending.
     pub(super) sets: Vec<Vec<u32>>,
@@ -111,13 +111,13 @@ pub(super) struct UnitDirectory<'a> {
 
 #[derive(Default)]
 pub(super) struct UnitSection {
-    /// Its pages among those of the unit. Empty if the unit tells nothing of it.
+    /// The section's range in the unit's pages. Empty if the unit tells nothing of the section.
     pub(super) pages: Range<usize>,
     pub(super) is_verbatim: bool,
     pub(super) covers_metadata: bool,
     /// The set of its label names.
     pub(super) labels: u32,
-    /// The tables of its label values. In the stripes they precede those of its pages.
+    /// The tables of its label values. In the stripes they precede the tables of its pages.
     pub(super) label_tables: PageTables,
 }
 
@@ -125,30 +125,30 @@ pub(super) struct UnitPage {
     pub(super) tables: PageTables,
     /// The set of its metadata keys.
     pub(super) keys: u32,
-    /// The set of those that its values table covers.
+    /// The set of metadata keys that its values table covers.
     pub(super) covered: u32,
 }
 
-impl<'a> UnitDirectory<'a> {
-    /// Decodes the directory of a unit with this many `sections`.
+impl<'a> UnitHeader<'a> {
+    /// Decodes the header of a unit with this many `sections`.
     pub(super) fn decode(bytes: &'a [u8], sections: usize) -> Option<Self> {
         let reader = &mut Reader::new(bytes);
-        let mut directory =
+        let mut header =
             Self { name_numbers: HashMap::new(), sets: Vec::new(), sections: Vec::new(), pages: Vec::new() };
         for number in 0..reader.count()? as u32 {
-            if directory.name_numbers.insert(reader.str()?, number).is_some() {
+            if header.name_numbers.insert(reader.str()?, number).is_some() {
                 return None;
             }
         }
         for _ in 0..reader.count()? {
             let set: Vec<u32> = (0..reader.count()?).map(|_| reader.u32()).collect::<Option<_>>()?;
-            directory.sets.push(set.is_sorted().then_some(set)?);
+            header.sets.push(set.is_sorted().then_some(set)?);
         }
         for _ in 0..sections {
-            let section = directory.take_section(reader)?;
-            directory.sections.push(section);
+            let section = header.take_section(reader)?;
+            header.sections.push(section);
         }
-        (reader.remaining() == 0).then_some(directory)
+        (reader.remaining() == 0).then_some(header)
     }
 
     fn take_section(&mut self, reader: &mut Reader<'_>) -> Option<UnitSection> {
