@@ -78,7 +78,7 @@ pub(crate) const QUERIES: [&str; 8] = [
     r#"sum by (level) (count_over_time({a="b"} | decolorize | logfmt | drop __error__ [1h]))"#,
 ];
 
-fn evaluator(query: &str) -> MetricEvaluator {
+pub(crate) fn evaluator(query: &str) -> MetricEvaluator {
     let end = Timestamp(1_700_003_500_000_000_000);
     let params = MetricParams { start: end, end, step_ns: 0, max_series: usize::MAX };
     MetricEvaluator::new(&skald_logql::parse(query).expect("a valid query"), params).expect("a valid query")

@@ -1,4 +1,4 @@
-//! The reader of a page's path index and of its copies, with changed bytes and repaired checksums.
+//! The reader of a page's path index and of its extracted columns, with changed bytes and repaired checksums.
 
 use std::{iter, sync::LazyLock};
 
@@ -32,7 +32,7 @@ static OBJECT: LazyLock<Bytes> = LazyLock::new(|| {
     fields::write(&fields::rows_of(lines.as_bytes()), options)
 });
 
-/// Reads the input as edits to the directory and the copies of a page. Queries the page, and verifies it.
+/// Reads the input as edits to the path index and the extracted columns of a page. Queries the page, and verifies it.
 pub fn paths(edits: &[u8]) {
     let object = edited(&OBJECT, edits, |column| matches!(column, Column::PATHS | Column::EXTRACTED));
     // A search for a checksum can hit other bytes of the index.
@@ -54,4 +54,36 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         b"\x00\x00\x02".into(),
         b"\xc0\x00\x80\xf0\x01\x00".into(),
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use skald_logql_engine::FieldQuery;
+    use skald_model::LineCondition;
+    use skald_segment::{Groups, PageReader, Precision};
+
+    use super::*;
+
+    #[test]
+    fn a_malformed_path_index_gives_way_to_the_shapes() {
+        let (_, index) = open(&OBJECT).unwrap();
+        let chunk = index.pages()[0].chunks.iter().find(|chunk| chunk.column == Column::PATHS).unwrap();
+        for at in 0..chunk.stored_len {
+            let [low, high] = (at as u16).to_le_bytes();
+            let object = edited(&OBJECT, &[low, high, 0x7f], |column| column == Column::PATHS);
+            let (_, index) = open(&object).unwrap();
+            let page = &plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages[0];
+            for query in fields::QUERIES {
+                let need = fields::evaluator(query).needs()[0].clone();
+                let readers = &mut [FieldQuery::new(need.fields.unwrap()).unwrap()];
+                let mut groups = Groups { condition: &LineCondition::Always, readers, precision: Precision::Exact };
+                let mut page = PageReader::new(page.clone());
+                let fail = |error| panic!("byte {at}, {query}: {error}");
+                while let Some(missing) = page.missing_ranges(&mut groups).unwrap_or_else(fail) {
+                    let ranges = missing.ranges.clone();
+                    page.supply(missing, &mut ranges.iter().map(|it| object.slice(it.start as usize..it.end as usize)));
+                }
+            }
+        }
+    }
 }

@@ -11,12 +11,14 @@
 //! ```
 //!
 //! A *shape* is a line without its values, and each `_` is a *slot*. A row's *code* selects one of the page's shapes.
-//! A *cell* is the value of one row in one column: the cell of row 2 in `took` has *position* 1. The *head* of a page lists
-//! its shapes and describes its columns, whose bytes are the *payloads*. `docs/format/columns.md` works through a page.
+//! A *cell* is the value of one row in one column: the cell of row 2 in `took` has *position* 1. A column has a *head*,
+//! with its encoding and small dictionary, and its other bytes are *payloads*. The *description* of a page is its shapes and
+//! these heads, and `PageHead` is a description while a query reads it. `docs/format/columns.md` works through a page.
 //!
 //! - `shapes`, `ending`: sets of shapes, and the rules that end the values in their slots.
 //! - `encoding`: the encodings of one column.
 //! - `description`: the shapes and column heads of a page of format 2. `fields_block` has them for format 1.
+//! - `cache`: keeps decoded descriptions and path indexes for later queries.
 //! - `page_head`, `slot_columns`, `column_heads`, `offsets`: decode these, and find the column of each slot.
 //! - `paths`, `path_tree`: the *path index*, which finds the columns of a JSON or `logfmt` key without the shapes.
 //! - `template`, `literal`, `locator`: the fixed texts of a shape's lines, and the slots that a searched text can touch.

@@ -1,8 +1,8 @@
 //! Compiles a query to the columns that it reads in one page. This is the physical plan of a query engine.
 //!
 //! A page has a column for each field, and a query needs few of them. The plan names the query's filters, group keys and
-//! samples, each with its columns. It is plain data, made from heads alone. So the bytes to fetch are known before any row
-//! is read, and [`crate::execute`] can reach no others.
+//! samples, each with its columns. It is plain data, made from the page's path index and description, which
+//! [`crate::columns`] explains with *shape* and *code*. So the bytes to fetch are known before any row is read.
 //!
 //! ```text
 //! sum by (path) (count_over_time({app="shop"} | json | status >= 500 [1m]))
@@ -10,11 +10,21 @@
 //! filter   status   column 4, in the rows of all codes
 //! key      path     column 2, in the rows of the codes 1 and 3
 //! example  {"path":"_","status":_} for the codes 1 and 3, and {"status":_} for the others
-//! bytes    the minutes of the rows, their codes, and the payloads of the columns 2 and 4
+//! bytes    the times of the rows, their codes, and the payloads of the columns 2 and 4
 //! ```
 //!
 //! Storage knows no LogQL. It groups the rows that the query cannot tell apart, and the ordinary stages then run on one
 //! *example* line for each group. Groups that differ only in their keys share an example.
+//!
+//! Each label has a *role*, which says how its column is used:
+//!
+//! | Role | Example | Use |
+//! |---|---|---|
+//! | tested | `status >= 500` | deselects rows |
+//! | keyed | `by (path)` | makes groups, and its value is carried beside the example |
+//! | sampled | `unwrap took` | gives each row a number |
+//! | hashed | a label outside `avg by (…)` | gives each row a hash, which tells its series apart |
+//! | compared | a label in a template | makes groups, each with an example of its own |
 //!
 //! Planning may need bytes itself: the path index, or a description that is not in the section's index. It then stops with
 //! [`crate::Fault::NotFetched`], and begins again once they have arrived.
@@ -22,16 +32,18 @@
 //! # Reading path
 //!
 //! 1. `crates/core/logql-engine/src/fields/plan/backward.rs`: `run()` goes from the result of a query back to the stored
-//!    line, and gives each label its role: tested, keyed, sampled or compared. That holds for all pages.
+//!    line, and gives each label its role. That holds for all pages.
 //! 2. [`crate::plan::query`]: `plan()` lists the steps of planning one page.
 //! 3. [`crate::plan::paths`]: `paths()` looks up the columns of those labels in the page's path index.
-//! 4. [`crate::plan::fields`]: `add_shapes()` asks the query about the shapes of the remaining rows, as `pattern` and
+//! 4. `crates/core/logql-engine/src/fields/probe.rs`: `path_use()` answers for the query. It runs the real parser once on a
+//!    line with only that path, and so learns the label and its role. [`FieldReader`] is this contract with storage.
+//! 5. [`crate::plan::fields`]: `add_shapes()` asks the query about the shapes of the remaining rows, as `pattern` and
 //!    `regexp` need. `finish()` turns both answers into filters, keys and samples.
-//! 5. [`crate::plan::inputs`]: `column()` hands out the handle of a column, and thereby adds its bytes to the fetch.
-//! 6. [`crate::read::reader`]: `ask()` returns the bytes that the plan lacks, or else runs it.
-//! 7. [`crate::execute::query`]: `groups()` lists the steps of running it.
-//! 8. `crates/core/logql-engine/src/eval/range_state/groups.rs`: `push_groups()` runs the stages on the examples, and adds
-//!    the rows of each group to its series.
+//! 6. [`crate::plan::inputs`]: `column()` hands out the handle of a column, and thereby adds its bytes to the fetch.
+//! 7. [`crate::read::reader`]: `ask()` returns the bytes that the plan lacks, or else runs it.
+//! 8. [`crate::execute::query`]: `groups()` lists the steps of running it.
+//! 9. `crates/core/logql-engine/src/eval/range_state/groups.rs`: `push_groups()` runs the stages on the examples, which
+//!    gives each group its series. Each row is then counted in that series, in the step that its time falls into.
 
 mod fields;
 mod grouping;

@@ -11,8 +11,8 @@
 //! 3     {"t":_,"a":{"op":"_","ns":"_"}}
 //! ```
 //!
-//! An irregular object is stored in one slot. The writer also stores its frequent members as *extracted columns*, which only
-//! the index names.
+//! An irregular object is stored in one slot. The writer also stores its frequent paths as *extracted columns*, which only
+//! the index names. The code of a row does not tell whether its object has such a path, so *presence* bits do.
 //!
 //! - `matching`: compares the keys of a path with the names that a query wants.
 //! - `stored`: reads the index that a page stores, as `docs/format/paths.md` specifies.

@@ -1,8 +1,8 @@
-//! Gathers the codes of one label from all its columns, in one pass over the rows.
+//! Gathers the values of one label from all its columns, in one pass over the rows.
 //!
 //! Shapes may keep the same key in different columns. Finding the cells of each would pass all rows once for every column. So
-//! the columns' codes are numbered in one range and laid end to end, each column has a cursor, and the code of a row's shape
-//! selects the cursor to advance.
+//! the dictionary entries of all these columns are numbered in one range, and the cells are laid end to end. Each column has
+//! a cursor, and a row's code, which names its shape, selects the cursor to advance.
 //!
 //! ```text
 //! row's code   1  2  1  3    code 1 has the key in column A, and code 2 in column B

@@ -1,7 +1,7 @@
 //! A partition of rows into groups, refined column by column. This is partition refinement.
 //!
 //! Hashing all values of each row would be slow. So a column only multiplies the number of each row's group by the size of its
-//! dictionary, and adds the row's code: in group 2, code 1 of a dictionary of 3 gives group 7. A hash table takes over once
+//! dictionary, and adds the row's entry: in group 2, entry 1 of a dictionary of 3 gives group 7. A hash table takes over once
 //! these numbers grow too large.
 
 use std::hash::Hash;

@@ -1,7 +1,8 @@
 //! Handles for the stored data that a plan reads.
 //!
-//! A plan that only predicted its reads could miss one. So execution can load a column, or look at the code of a row, only
-//! with a handle. Handles come only from [`Inputs`], which adds their bytes to the fetch.
+//! A plan that only predicted its reads could miss one. So execution can load a column only with a handle, and only the
+//! planner can make one, after [`Inputs`] has added the column's bytes to the fetch. The same goes for a set of codes, which adds
+//! the codes of the rows. Bytes that are missing all the same give [`Fault::NotFetched`], and never a wrong answer.
 
 use std::{ops::Range, sync::Arc};
 
@@ -192,11 +193,7 @@ impl Inputs {
 
     /// Returns a column of the description, for the rows of the ascending `codes`, whose shapes must have it.
     pub(crate) fn column(&mut self, head: &PageHead<'_>, number: usize, codes: &[usize]) -> ColumnRead {
-        self.add_column(head, number);
-        self.heap_bytes += size_of::<ColumnRead>();
-        let codes = self.codes(codes);
-        let is_dense = codes.listed().is_none();
-        ColumnRead { column: ColumnHandle(Place::Described { number, is_dense, members: None }), codes }
+        self.objects(head, number, codes, None)
     }
 
     /// Like [`Inputs::column`], for only some `members` of the objects in the column.
@@ -207,8 +204,11 @@ impl Inputs {
         codes: &[usize],
         members: Option<Arc<[String]>>,
     ) -> ColumnRead {
-        let read = self.column(head, number, codes);
-        if members.is_none() { read } else { ColumnRead { column: ColumnHandle::of_added(number, members), ..read } }
+        self.add_column(head, number);
+        self.heap_bytes += size_of::<ColumnRead>();
+        let codes = self.codes(codes);
+        let is_dense = codes.listed().is_none();
+        ColumnRead { column: ColumnHandle(Place::Described { number, is_dense, members }), codes }
     }
 
     /// Returns the rows that have a `member`.
@@ -263,7 +263,7 @@ impl Inputs {
             ranges.push(range.ok_or_else(|| read.fail_whole(Fault::Malformed("description of a page")))?);
         }
         Ok(Needs {
-            ranges: ranges,
+            ranges,
             reads_description: head.is_some(),
             reads_extracted,
             all_codes: self.all_codes.clone(),

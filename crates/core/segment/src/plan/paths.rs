@@ -1,8 +1,8 @@
 //! Finds the columns of a query's labels through the path index, and asks the query about each of them.
 //!
 //! For `sum by (a_ns) (… | json …)`, the index returns the member `"a":{"ns":"_"}`, and the query answers that its slot is the
-//! key `a_ns`. The rows of a code whose paths do not settle what a parser finds are *doubtful*, and are left to the analysis
-//! of their shape.
+//! key `a_ns`. Paths do not always settle what a parser finds: a line with both `a.ns` and `a_ns` gives the label of whichever
+//! comes first. The rows of such a code are *doubtful*, and are left to the analysis of their shape.
 //!
 //! The stored index and its extracted columns are optional. If either is missing or corrupt, the index is derived from the
 //! shapes.
@@ -15,6 +15,7 @@ use super::planner::QueryPlanner;
 use crate::{
     columns::{
         WHOLE_LINE,
+        encoding::ColumnHead,
         page_head::{MALFORMED, PageHead},
         paths::{Form, Located, Lookup, Member, Source, ValueType},
         shapes::MARK,
@@ -95,12 +96,17 @@ impl QueryPlanner<'_, '_> {
         let shared = [&common.codes].into_iter().chain(&common.whole_lines).chain(&common.pool);
         let listed = used.members.iter().flat_map(|(member, _)| listed_parts(member)).chain(shared);
         let chunks: Vec<Column> = listed.filter_map(|located| located.chunk).collect();
-        if chunks.iter().any(|&chunk| read.optional_or_planned(chunk).is_none())
+        let mut sources = used.members.iter().flat_map(|(member, _)| &member.sources);
+        let is_texts = |pool: &Located| matches!(pool.decode(), Some(ColumnHead::Texts { .. }));
+        if sources.any(|source| source.head(None).is_none())
+            || common.whole_lines.as_ref().is_some_and(|lines| lines.decode().is_none())
+            || !common.pool.iter().all(is_texts)
+            || chunks.iter().any(|&chunk| read.optional_or_planned(chunk).is_none())
             || chunks.contains(&Column::EXTRACTED) && !self.may_use_extracted()
+            || self.learn_codes(common.all_codes()).is_err()
         {
             return Ok(None);
         }
-        self.learn_codes(common.all_codes())?;
         self.inputs.common = Some(Arc::new(common));
         Mark::StoredPaths.hit();
         Ok(Some(used))
