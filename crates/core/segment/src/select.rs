@@ -1,16 +1,12 @@
 //! Selects the pages of a section that a query needs, and the chunks that it may read in each.
 //!
-//! - `page`, `streams`, `demoted`: one selected page, its streams, and the tests of their demoted labels.
-//! - `filter`, `indexed`, `beside_lines`: apply the text filters and the full-text index to the pages.
+//! - `page`, `streams`: one selected page, and its streams.
+//! - `filter`, `beside_lines`: apply the text filters to the pages.
 //! - `listed`, `heads`, `sketches`: all that a survey learns from heads and sketches, without reading a page.
-//! - `fetched`: the bytes of a page that are at hand.
 
 mod beside_lines;
-pub(crate) mod demoted;
-mod fetched;
 mod filter;
 mod heads;
-pub(crate) mod indexed;
 pub(crate) mod listed;
 mod page;
 mod sketches;
@@ -29,11 +25,13 @@ use crate::{
     },
     section::SectionIndex,
 };
-pub use demoted::RowTest;
-pub(crate) use fetched::{Fetched, FetchedPage};
 pub use heads::PageFeatures;
-pub use page::PageRead;
-pub(crate) use page::{PlannedChunk, ranges_of};
+pub use page::{PageRead, demoted::RowTest};
+pub(crate) use page::{
+    PlannedChunk, demoted,
+    fetched::{Fetched, FetchedPage},
+    ranges_of,
+};
 pub use sketches::SketchPlan;
 use streams::PageStreams;
 pub use streams::Reduction;

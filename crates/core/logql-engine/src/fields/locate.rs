@@ -1,4 +1,4 @@
-//! The slots of a shape in which [`line_fields`](crate::line_fields) finds its fields.
+//! The slots of a shape in which [`line_fields`](skald_logql::line_fields) finds its fields.
 //!
 //! - `json`: the reader itself runs on a line with a mark in each slot. The result holds in every page.
 //! - `text`: its grammars run on an example line, and give up where a value of this page could change their course.
@@ -32,9 +32,9 @@ const STRING_SYNTAX: ByteSet = ByteSet::of(b"\"\\");
 /// One value of a field in each line of a shape.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LocatedField {
-    /// See [`Field::name`](crate::Field::name).
+    /// See [`Field::name`](skald_logql::Field::name).
     pub name: String,
-    /// See [`Field::parser`](crate::Field::parser).
+    /// See [`Field::parser`](skald_logql::Field::parser).
     pub parser: Option<FieldParser>,
     /// The value, as the content of a JSON string.
     pub value: Excerpt,

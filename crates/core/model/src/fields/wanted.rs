@@ -29,6 +29,7 @@ impl PathValue<'_> {
 
 /// The use that a query makes of a [`PathValue`].
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "it is only returned, and nearly always `Read`")]
 pub enum PathUse {
     /// It gives no label that the query reads.
     Ignored,

@@ -49,7 +49,8 @@ impl FilterPlan {
             header: index.filters.clone()?,
             key_number: |name: &str| index.key_number(name),
         };
-        Self::for_section(section, condition, metadata, pages)
+        let numbers = pages.iter().map(|page| page.page).collect();
+        Self::for_section(section, condition, metadata, numbers, pages.iter().map(PageRead::bytes).sum())
     }
 }
 

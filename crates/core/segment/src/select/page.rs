@@ -1,4 +1,11 @@
 //! One selected page: its selected rows, and the chunks that a query may read.
+//!
+//! - `demoted`: the tests of its demoted labels. `indexed`: its hits in the full-text index.
+//! - `fetched`: its bytes that are at hand.
+
+pub(crate) mod demoted;
+pub(crate) mod fetched;
+pub(crate) mod indexed;
 
 use std::{ops::Range, sync::Arc};
 
@@ -18,7 +25,10 @@ use crate::{
     },
 };
 
-use super::{Fetched, Reduction, RowTest, indexed::Indexed, streams::PageStreams};
+use super::streams::{PageStreams, Reduction};
+use demoted::RowTest;
+use fetched::Fetched;
+use indexed::Indexed;
 
 /// A selected page: all bytes that a query may fetch, and the means to decode them. It does not borrow its section's index.
 #[derive(Clone, Debug)]

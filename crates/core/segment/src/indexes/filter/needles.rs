@@ -8,7 +8,6 @@ use super::{
     spellings::Spellings,
     values,
 };
-use crate::select::PageRead;
 
 /// Maximum word keys looked up per literal. Further grams of the same phrase add little selectivity.
 const WORD_KEYS_MAX: usize = 32;
@@ -196,8 +195,8 @@ pub(super) struct Selectivity {
 }
 
 impl Selectivity {
-    pub(super) fn new(header: &FilterHeader, pages: &[PageRead]) -> Self {
-        let mut tables = pages.iter().filter_map(|page| header.pages.get(page.page as usize));
+    pub(super) fn new(header: &FilterHeader, pages: &[u32]) -> Self {
+        let mut tables = pages.iter().filter_map(|&page| header.pages.get(page as usize));
         let bits = SPARE_BITS + header.pages.len().max(1).ilog2() as usize;
         let has_all_ids = tables.all(|tables| tables.ids.bits > 0 && tables.keeps(u32::MAX));
         Self { bits, ids_alone_from: has_all_ids.then_some(bits) }

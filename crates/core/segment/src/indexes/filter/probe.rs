@@ -15,7 +15,6 @@ use super::{
 use crate::{
     error::{Fault, SegmentError},
     object::entry::SectionKey,
-    select::PageRead,
 };
 
 /// Filters are read only if the pages they could skip are at least this many times their size.
@@ -76,16 +75,16 @@ impl FilterPlan {
         section: FilteredSection<'_, impl Fn(&str) -> Option<u32>>,
         condition: &LineCondition,
         metadata: &[(&str, &str)],
-        pages: &[PageRead],
+        pages: Vec<u32>,
+        page_bytes: u64,
     ) -> Option<Self> {
         let header = section.header;
         let column = |name: &str| (section.key_number)(name).filter(|_| header.value_bytes() > 0);
-        let test = KeyTest::new(condition, &Selectivity::new(&header, pages)).with_values(metadata, column);
+        let test = KeyTest::new(condition, &Selectivity::new(&header, &pages)).with_values(metadata, column);
         if matches!(test, KeyTest::Maybe) {
             return None;
         }
         let base = section.data_offset;
-        let numbers = pages.iter().map(|page| page.page).collect();
         let mut plan = Self {
             ranges: Vec::new(),
             area: header.area(base),
@@ -93,12 +92,11 @@ impl FilterPlan {
             base,
             header,
             test,
-            pages: numbers,
+            pages,
             words: Vec::new(),
             ids: Vec::new(),
             values: Vec::new(),
         };
-        let page_bytes: u64 = pages.iter().map(PageRead::bytes).sum();
         // With the stripes of all pages, the parts of a query request the same bytes, and only one of them has to fetch.
         // But small tables spread a key over many stripes, so a few candidates may be worth only their own.
         let all: Vec<u32> = (0..plan.header.pages.len() as u32).collect();

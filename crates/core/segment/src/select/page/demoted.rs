@@ -4,7 +4,7 @@ use std::{fmt, ops::Range, sync::Arc};
 
 use skald_model::DEMOTED_VALUE;
 
-use super::{Fetched, PageRead, PlannedChunk};
+use super::{PageRead, PlannedChunk, fetched::Fetched};
 use crate::{encoding::chunk_encoding::MetadataValues, error::SegmentError};
 
 type Predicate = dyn Fn(&[u8]) -> bool + Send + Sync;
