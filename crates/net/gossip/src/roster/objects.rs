@@ -117,7 +117,8 @@ impl Objects for BucketObjects {
     }
 
     async fn given_up(&self) -> Result<Vec<Writer>, CatalogError> {
-        let mut losses = self.catalog.newest_root().await?.map(|root| root.losses).unwrap_or_default();
+        // Reading the root would link the segment format into the ruler. A late object only keeps a record longer.
+        let mut losses = self.catalog.stored_losses().await?;
         losses.retain(|loss| loss.subject.is_missing_log() && loss.state == LossState::GivenUp);
         Ok(losses.iter().filter_map(|loss| loss.subject.writer()).collect())
     }

@@ -91,7 +91,7 @@ async fn days_are_rewritten_oldest_first_in_either_direction() {
 }
 
 #[tokio::test]
-async fn stored_columns_of_format_1_are_rewritten_with_all_their_rows() {
+async fn stored_columns_of_format_1_are_merged_with_all_their_rows() {
     let object = Bytes::from_static(include_bytes!("../../../../core/segment/tests/samples/format-1-programs.seg"));
     let Ok(Located::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { panic!() };
     let mut cluster = Cluster::new();
@@ -110,8 +110,8 @@ async fn stored_columns_of_format_1_are_rewritten_with_all_their_rows() {
     };
     let before = rows().await;
     assert_eq!(formats(&cluster).await, vec![V1; count]);
-    assert_eq!(progress(&cluster.compactor(), "POST", "").await[1..], [0, 0, 0, count as u64]);
-    assert!(formats(&cluster).await.iter().all(|&format| format == V2));
+    cluster.compactor().run_now().await.unwrap();
+    assert_eq!(formats(&cluster).await, [V2]);
     assert!(before.len() > 1000 && rows().await == before);
 }
 

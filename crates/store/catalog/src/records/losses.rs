@@ -101,13 +101,22 @@ impl Catalog {
     /// # Errors
     /// If the bucket fails.
     pub async fn losses(&self, root: &Root) -> Result<Vec<LossRecord>, CatalogError> {
+        let stored = self.stored_losses().await?;
+        let mut records = root.losses.clone();
+        records.extend(stored.into_iter().filter(|record| root.loss(&record.subject).is_none()));
+        records.sort_by_key(|record| record.found_at);
+        Ok(records)
+    }
+
+    /// Like [`Catalog::losses`], from the objects alone. These are written after the commit, and so may lag behind the root.
+    ///
+    /// # Errors
+    /// If the bucket fails.
+    pub async fn stored_losses(&self) -> Result<Vec<LossRecord>, CatalogError> {
         let listed = self.list_all(keys::LOSSES_PREFIX).await?;
         let reads = stream::iter(listed).map(|meta| self.stored_loss(meta.key));
         let stored: Vec<_> = reads.buffered(READS_MAX).try_collect().await?;
-        let mut records = root.losses.clone();
-        records.extend(stored.into_iter().flatten().filter(|record| root.loss(&record.subject).is_none()));
-        records.sort_by_key(|record| record.found_at);
-        Ok(records)
+        Ok(stored.into_iter().flatten().collect())
     }
 
     async fn stored_loss(&self, key: String) -> Result<Option<LossRecord>, CatalogError> {

@@ -13,8 +13,6 @@ use crate::{columns::description::SHORT_BYTES_MAX, encoding::extract::Extracted,
 /// A path index and its extracted columns take at most this part of the stored columns, or else this part of the lines.
 const STORED_DIVISOR: usize = 10;
 const LINES_DIVISOR: usize = 2048;
-/// The extracted columns of frequent paths whose long values repeat may take this further part of the stored columns.
-const FREQUENT_DIVISOR: usize = 2;
 /// A page is irregular if it has this many shapes of JSON or `logfmt`, and one for this many rows.
 const IRREGULAR_SHAPES_MIN: usize = 64;
 const IRREGULAR_ROWS_MAX: usize = 8;
@@ -31,7 +29,7 @@ const CHUNK_BYTES: usize = 8;
 pub(super) struct Budget {
     /// For any paths.
     pub(super) general: usize,
-    /// In addition, for frequent paths whose long values repeat.
+    /// In addition, for frequent paths whose long values repeat. These values may be nearly all of the page.
     pub(super) frequent: usize,
 }
 
@@ -66,7 +64,7 @@ impl Sizes<'_> {
     pub(super) fn budget(&self, room: usize, out: &mut Output<'_>) -> Result<Budget, WriteError> {
         let stored = self.as_columns(out)?;
         let general = (stored / STORED_DIVISOR).max(self.lines.len() / LINES_DIVISOR).min(room);
-        Ok(Budget { general, frequent: (stored / FREQUENT_DIVISOR).min(room - general) })
+        Ok(Budget { general, frequent: stored.min(room - general) })
     }
 
     fn keyed_shapes(&self) -> usize {
