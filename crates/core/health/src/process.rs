@@ -20,18 +20,18 @@ use crate::{
 /// Only the evaluation of rules needs these, and no request.
 const NOT_FOR_REQUESTS: [Dependency; 3] = [Dependency::Receivers, Dependency::Relay, Dependency::Frontends];
 
+/// A bucket that is slow, or fails at random, lets some processes pass their probes by luck.
 const BUCKET: [Dependency; 2] = [Dependency::BucketReads, Dependency::BucketWrites];
 
-/// A bucket that is slow, or fails at random, lets some processes pass their probes by luck. The index gateways answer from
-/// the bucket, so they pass its faults on.
-const BY_CHANCE: [Dependency; 3] = [Dependency::BucketReads, Dependency::BucketWrites, Dependency::IndexGateways];
+/// These answer from the bucket, directly or through each other, and so pass its faults on.
+const BEFORE_BUCKET: [Dependency; 3] = [Dependency::IndexGateways, Dependency::Schedulers, Dependency::Frontends];
 
 /// The health of one process. The caller records the results of probes, and calls [`ProcessHealth::compare`] every tick.
 #[derive(Debug)]
 pub struct ProcessHealth {
     timing: Timing,
     checks: BTreeMap<Dependency, Check>,
-    /// The time of the last trouble with each dependency of [`BY_CHANCE`], until that is [`Timing::suspicion`] ago.
+    /// The time of the last trouble with each part of the [`BUCKET`], until that is [`Timing::suspicion`] ago.
     troubles: BTreeMap<Dependency, Duration>,
     works: BTreeMap<Work, Standing>,
     /// The requests from a load balancer, which go to all roles or to none.
@@ -70,6 +70,12 @@ impl Standing {
     }
 }
 
+fn most_gateways_suspect_bucket(peers: &[Report]) -> bool {
+    let gateways = peers.iter().filter(|peer| peer.works & Work::Views.bit() != 0);
+    let suspecting = gateways.clone().filter(|peer| (peer.failing | peer.suspected).contains(Dependency::BucketReads));
+    suspecting.count() * 2 > gateways.count()
+}
+
 impl ProcessHealth {
     /// A process without work.
     pub fn new(timing: Timing) -> Self {
@@ -98,10 +104,10 @@ impl ProcessHealth {
         self.checks.insert(dependency, Check::unproven());
     }
 
-    /// Records that a probe has failed, is slow or has needed retries. If probes of `dependency` can pass by luck, peers then
-    /// do not take this process to be better off for a while.
+    /// Records that a probe of the bucket has failed, is slow or has needed retries. For a while, peers then do not take
+    /// this process to be better off.
     pub fn record_trouble(&mut self, dependency: Dependency, now: Duration) {
-        if BY_CHANCE.contains(&dependency) {
+        if BUCKET.contains(&dependency) {
             self.troubles.insert(dependency, now);
         }
     }
@@ -136,10 +142,14 @@ impl ProcessHealth {
     pub fn compare(&mut self, peers: &[Report], now: Duration) {
         self.gossip_changed_at.take_if(|at| now.saturating_sub(*at) >= self.timing.period);
         self.troubles.retain(|_, at| now.saturating_sub(*at) < self.timing.suspicion);
-        // A process gives work up only while its own probes fail. Some probes may be failing by chance.
-        let checks = self.checks.iter();
-        let suspected = checks
-            .filter(|(it, check)| if BY_CHANCE.contains(it) { check.keeps_failing } else { check.has_last_failed });
+        // A process gives work up only while its own probes fail. Probes that reach the bucket may be failing by chance.
+        let blames_bucket = most_gateways_suspect_bucket(peers);
+        let suspected = self.checks.iter().filter(|(dependency, check)| {
+            if BUCKET.contains(dependency) {
+                return check.keeps_failing;
+            }
+            check.has_last_failed && !(blames_bucket && BEFORE_BUCKET.contains(dependency))
+        });
         let own = Report { suspected: Dependencies::of(suspected.map(|(it, _)| *it)), ..self.report(true) };
         for (work, standing) in &mut self.works {
             standing.compare(own, peers.iter().filter(|peer| peer.works & work.bit() != 0), &self.timing, now);

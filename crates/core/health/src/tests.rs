@@ -154,6 +154,29 @@ fn only_a_peer_without_recent_trouble_takes_the_work_of_the_bucket() {
     assert_eq!(cluster.ready(), [false, true, true]);
 }
 
+#[test]
+fn failed_calls_move_no_work_while_most_gateways_suspect_the_bucket() {
+    let report = |work: Work, is_suspecting: bool| {
+        let mut process = ProcessHealth::new(timing());
+        process.add_work(work, &[BucketReads]);
+        if is_suspecting {
+            process.record_trouble(BucketReads, Duration::ZERO);
+        }
+        process.report(true)
+    };
+    for (suspecting, is_ready) in [(0, false), (1, false), (2, true), (3, true)] {
+        let mut peers = Vec::from_iter((0..3).map(|number| report(Work::Views, number < suspecting)));
+        peers.push(report(Work::Queries, false));
+        let mut frontend = ProcessHealth::new(timing());
+        frontend.add_work(Work::Queries, &[Dependency::Schedulers]);
+        for now in (0..30).map(Duration::from_secs) {
+            frontend.record(Dependency::Schedulers, Err("down".to_owned()), now);
+            frontend.compare(&peers, now);
+        }
+        assert_eq!(frontend.ready().is_ok(), is_ready, "{suspecting} of 3 gateways");
+    }
+}
+
 fn faults() -> impl Strategy<Value = [Vec<Dependency>; 3]> {
     proptest::array::uniform3(proptest::sample::subsequence(vec![Ingesters, BucketReads, BucketWrites], 0..=3))
 }

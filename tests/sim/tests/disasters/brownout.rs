@@ -32,7 +32,7 @@ fn run_with(seed: u64, faults: &[Fault]) -> Result<Cluster> {
 
 #[test]
 fn a_fault_that_all_share_moves_neither_requests_nor_rule_groups() {
-    run_all(skald_effort::seeds(FAULTS.len() as u64), |seed| {
+    run_all(skald_effort::seeds(2 * FAULTS.len() as u64), |seed| {
         Ok(run_with(seed, &[FAULTS[seed as usize % FAULTS.len()]])?.environment.coverage.finish())
     });
 }
