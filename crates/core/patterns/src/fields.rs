@@ -1,5 +1,5 @@
 //! Detection of fields with their types and cardinalities. Fields come from structured metadata, from the query's own
-//! parsers, and from [the reader](skald_logql::line_fields) of lines.
+//! parsers, and from [the reader](skald_logql::line_fields()) of lines.
 //!
 //! - `detector`: finds them in lines and shapes. `thinning` chooses the lines, and `json_paths` finds the keys.
 //! - `kind`: their types.

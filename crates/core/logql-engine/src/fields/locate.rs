@@ -1,4 +1,4 @@
-//! The slots of a shape in which [`line_fields`](skald_logql::line_fields) finds its fields.
+//! The slots of a shape in which [`line_fields`](skald_logql::line_fields()) finds its fields.
 //!
 //! - `json`: the reader itself runs on a line with a mark in each slot. The result holds in every page.
 //! - `text`: its grammars run on an example line, and give up where a value of this page could change their course.
