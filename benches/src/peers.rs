@@ -99,6 +99,9 @@ pub(crate) struct LogsOptions {
     /// Most megabytes to take, which are held in memory. Of a larger folder, each stream gives the same share.
     #[arg(long, default_value_t = 1000, value_parser = value_parser!(u64).range(1..=100_000))]
     megabytes: u64,
+    /// Deal the lines of each stream out to this many pods at random, as a service on Kubernetes has them.
+    #[arg(long, default_value_t = 1, value_parser = value_parser!(u64).range(1..=10_000), conflicts_with = "check")]
+    pods: u64,
     /// A file of queries like those in `benches/peers`. By default they are derived from the lines.
     #[arg(long, value_name = "FILE")]
     queries: Option<PathBuf>,
@@ -152,7 +155,7 @@ pub(crate) async fn logs(logs: LogsOptions) -> Result<()> {
     let read = |path: &PathBuf| fs::read_to_string(path).with_context(|| format!("--queries {}", path.display()));
     let named_queries = logs.queries.as_ref().map(read).transpose()?;
     eprintln!("reading {}", logs.folder.display());
-    let folder = Folder::read(&logs.folder, logs.megabytes * 1_000_000, HISTORY_SECONDS)?;
+    let folder = Folder { pods: logs.pods, ..Folder::read(&logs.folder, logs.megabytes * 1_000_000, HISTORY_SECONDS)? };
     for note in &folder.notes {
         eprintln!("note: {note}");
     }
@@ -168,7 +171,8 @@ pub(crate) async fn logs(logs: LogsOptions) -> Result<()> {
     }
     let lines: usize = folder.logs.iter().map(|log| log.lines.len()).sum();
     let bytes: usize = folder.logs.iter().map(Log::bytes).sum();
-    println!("Logs: {lines} lines with {} MB in {} streams.", number(bytes as f64 / 1e6), folder.logs.len());
+    let pods = if logs.pods > 1 { format!(", each dealt out to {} pods", logs.pods) } else { String::new() };
+    println!("Logs: {lines} lines with {} MB in {} streams{pods}.", number(bytes as f64 / 1e6), folder.logs.len());
     let plan = history(push::now()?, 0, folder.bodies());
     let mut run = Run::begin(&logs.options, Corpus::Folder(&folder), plan, &queries).await?;
     run.store(&logs.options).await?;

@@ -16,6 +16,7 @@ pub(super) use self::names::Names;
 pub(super) const KIND: &str = "log_kind";
 pub(super) const SERVICE: &str = "log_service";
 const FILE: &str = "log_file";
+const POD: &str = "log_pod";
 /// The label by which the retention rule in `peers/skald.yaml` selects streams, and the share that has it.
 const SHORT_RETENTION: &str = r#"log_retention="short""#;
 const SHORT_RETENTION_ONE_IN: usize = 4;
@@ -31,6 +32,8 @@ pub(super) struct Folder {
     rows: Vec<Row>,
     /// The rows of each body.
     bodies: Vec<Range<usize>>,
+    /// Number of streams to which the lines of each log are dealt out.
+    pub(super) pods: u64,
 }
 
 /// A stream: the lines of a file and of its rotated predecessors, oldest first.
@@ -85,7 +88,7 @@ impl Folder {
                 (first, bytes) = (index + 1, 0);
             }
         }
-        Self { logs, notes: Vec::new(), rows, bodies }
+        Self { logs, notes: Vec::new(), rows, bodies, pods: 1 }
     }
 
     pub(super) fn bodies(&self) -> u64 {
@@ -94,17 +97,23 @@ impl Folder {
 
     /// Returns the streams of body number `index`.
     pub(super) fn slice(&self, index: u64) -> Vec<Stream> {
-        let mut streams: BTreeMap<usize, Vec<Entry>> = BTreeMap::new();
+        let mut streams: BTreeMap<(usize, u64), Vec<Entry>> = BTreeMap::new();
         for row in &self.rows[self.bodies[index as usize].clone()] {
             let line = self.logs[row.log].lines[row.line].clone();
-            streams.entry(row.log).or_default().push(Entry { nanos: row.micros * 1000, line, metadata: Vec::new() });
+            let pod = Random::new(row.micros).below(self.pods);
+            streams.entry((row.log, pod)).or_default().push(Entry {
+                nanos: row.micros * 1000,
+                line,
+                metadata: Vec::new(),
+            });
         }
-        streams.into_iter().map(|(log, entries)| Stream { labels: self.labels(log), entries }).collect()
+        streams.into_iter().map(|((log, pod), entries)| Stream { labels: self.labels(log, pod), entries }).collect()
     }
 
-    fn labels(&self, log: usize) -> String {
+    fn labels(&self, log: usize, pod: u64) -> String {
         let Names { kind, service, file } = &self.logs[log].names;
         let mut pairs = vec![format!(r#"{KIND}="{kind}", {SERVICE}="{service}", {FILE}="{file}""#)];
+        pairs.extend((self.pods > 1).then(|| format!(r#"{POD}="{service}-{log}-{pod}""#)));
         pairs.extend(log.is_multiple_of(SHORT_RETENTION_ONE_IN).then(|| SHORT_RETENTION.to_owned()));
         format!("{{{}}}", pairs.join(", "))
     }
@@ -234,6 +243,14 @@ mod tests {
         times.dedup();
         assert_eq!(times.len(), 40_000);
         assert!(times.iter().all(|nanos| *nanos < 2_000_000_000 && !nanos.is_multiple_of(1_000_000_000)));
+    }
+
+    #[test]
+    fn pods_share_the_lines_of_a_log() {
+        let log = Log { names: Names::of(Path::new("a")), lines: (0..500).map(|number| number.to_string()).collect() };
+        let streams = Folder { pods: 10, ..Folder::of(vec![log], 60) }.slice(0);
+        assert_eq!((streams.len(), streams.iter().map(|stream| stream.entries.len()).sum()), (10, 500));
+        assert!(streams.iter().all(|stream| stream.entries.len() > 25 && stream.labels.contains(POD)));
     }
 
     #[test]

@@ -83,11 +83,11 @@ impl Peer {
         self.rest().await.map(drop)
     }
 
-    /// Folds or merges the lines of the days of `seconds`, and waits for the end.
+    /// Folds and merges the lines of the days of `seconds`, and waits for the end.
     pub(super) async fn compact(&self, seconds: Range<i64>) -> Result<()> {
         match self.address.product {
             // The response is empty once there is nothing left to do.
-            Product::Skald => while !self.call(Method::POST, "/compactor/run").await?.is_empty() {},
+            Product::Skald => while !self.call(Method::POST, "/compactor/run?final=true").await?.is_empty() {},
             // Loki does not merge chunks.
             Product::Loki => {}
             Product::VictoriaLogs => {

@@ -42,7 +42,7 @@ pub(super) async fn compare(peers: &[Peer], queries: &[Query], range: &Range<i64
     eprintln!("comparing answers");
     let mut differences = Vec::new();
     for query in queries {
-        let mut is_empty = true;
+        let (mut is_empty, range) = (true, &query.range(range));
         for text in &query.texts {
             let mut answers = Vec::new();
             for peer in peers {
@@ -80,7 +80,7 @@ pub(super) async fn measure(
         for (query, cost) in queries.iter().zip(&mut costs) {
             let run = async |peer: &Peer| {
                 for text in &query.texts {
-                    peer.query(text, &query.form, range).await?;
+                    peer.query(text, &query.form, &query.range(range)).await?;
                 }
                 Ok(())
             };

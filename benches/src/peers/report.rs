@@ -9,9 +9,8 @@ pub(super) fn writing(names: &[&str], rounds: &[Vec<WriteCost>]) -> String {
     let to_compact = figures(rounds, |cost| cost.line_bytes as f64 / 1e6 / cost.cpu_seconds_to_compact);
     let mut table = head("Writing", names);
     table += &median_row("MB of lines per CPU-second, up to the flush", &to_flush);
-    table += &range_rows("MB of lines per CPU-second, up to the fold or merge", &to_compact);
-    table +=
-        &ratio_rows("CPU time up to the fold or merge", names, &figures(rounds, |cost| cost.cpu_seconds_to_compact));
+    table += &range_rows("MB of lines per CPU-second, up to the last merge", &to_compact);
+    table += &ratio_rows("CPU time up to the last merge", names, &figures(rounds, |cost| cost.cpu_seconds_to_compact));
     table += &median_row("peak resident memory, MiB", &figures(rounds, |cost| cost.peak_mib));
     let line_bytes: u64 = rounds.iter().map(|round| round[0].line_bytes).sum();
     let sizes = rounds.last().into_iter().flatten().map(|cost| cost.stored_bytes);

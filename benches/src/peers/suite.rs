@@ -9,9 +9,12 @@
 //! $variable = first, second
 //! ```
 //!
-//! The first line holds the name with an optional group, the [`Form`] and an optional [`Check`]. With variables, all
+//! The first line holds the name with an optional group, the [`Form`] and an optional [`Check`]. A form that ends with
+//! `over 300` covers only the last 300 seconds. With variables, all
 //! combinations of their values run as one query. In generated data, `$id` is an identifier that occurs in one line, or
 //! the name of a pod. In a folder of logs, variables can be [picked](super::picks) from the lines.
+
+use std::ops::Range;
 
 use anyhow::{Context, Result, bail, ensure};
 
@@ -25,6 +28,8 @@ pub(super) struct Query {
     /// The group and the name.
     pub(super) title: String,
     pub(super) form: Form,
+    /// The query covers only this many seconds at the end of the data.
+    seconds: Option<i64>,
     pub(super) check: Check,
     pub(super) texts: Vec<Text>,
 }
@@ -75,6 +80,13 @@ pub(super) enum Check {
     Unchecked,
 }
 
+impl Query {
+    /// Returns the part of `all` seconds of data that the query covers.
+    pub(super) fn range(&self, all: &Range<i64>) -> Range<i64> {
+        self.seconds.map_or(all.start, |seconds| all.end - seconds)..all.end
+    }
+}
+
 impl Text {
     fn with(&self, variable: &str, value: &str) -> Self {
         Self { logql: self.logql.replace(variable, value), logsql: self.logsql.replace(variable, value) }
@@ -92,7 +104,12 @@ fn query(paragraph: &[&str]) -> Result<Query> {
     let &[head, logql, logsql, ref variables @ ..] = paragraph else { bail!("LogQL or LogsQL is missing") };
     let mut head = head.splitn(3, " | ");
     let title = head.next().unwrap_or_default();
-    let form = match head.next().unwrap_or_default().split(' ').collect::<Vec<_>>()[..] {
+    let form = head.next().unwrap_or_default();
+    let (form, seconds) = match form.split_once(" over ") {
+        Some((form, seconds)) => (form, Some(seconds.parse::<u32>()?.into())),
+        None => (form, None),
+    };
+    let form = match form.split(' ').collect::<Vec<_>>()[..] {
         ["lines", limit] => Form::Lines { limit: limit.parse()? },
         ["range", step] => Form::Range { step: step.parse()? },
         ["instant"] => Form::Instant,
@@ -121,7 +138,7 @@ fn query(paragraph: &[&str]) -> Result<Query> {
         texts = texts.iter().flat_map(|text| values.split(", ").map(|value| text.with(variable, value))).collect();
     }
     let group = title.split_once(": ").map(|(group, _)| group.to_owned());
-    Ok(Query { group, title: title.to_owned(), form, check, texts })
+    Ok(Query { group, title: title.to_owned(), form, seconds, check, texts })
 }
 
 /// Checks that the LogQL parses, and that both languages ask in the query's form.

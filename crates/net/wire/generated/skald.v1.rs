@@ -3944,6 +3944,9 @@ pub struct ShardsOutcome {
     /// For a divisible metric task: its pages span so much time that each of its splits would read them again.
     #[prost(bool, tag = "3")]
     pub long_pages: bool,
+    /// The mean time that such pages span, even if there are too few shards for `long_pages`. Queriers of 1.2 leave it 0.
+    #[prost(int64, tag = "4")]
+    pub page_span_ns: i64,
 }
 /// An HTTP status and the text for the client.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -116,7 +116,14 @@ pub enum TooLarge {
     /// Shards that cover all streams of a metric task. There is only one if its streams cannot be divided.
     Shards(Vec<StreamRange>),
     /// Shards of a divisible metric task whose pages span so much time that each of its splits would read them again.
-    LongPages(Vec<StreamRange>),
+    LongPages {
+        /// The shards.
+        shards: Vec<StreamRange>,
+        /// Whether there are enough shards to spread the work without a split by time.
+        are_enough: bool,
+        /// The mean time that a page spans, or 0 if the querier does not tell.
+        span_ns: i64,
+    },
 }
 
 /// Task that lists the matching streams or their labels.
@@ -396,8 +403,8 @@ mod tests {
                 pb::ShardsOutcome { streams: vec![(&shard).into()], ..Default::default() },
             ),
             (
-                TooLarge::LongPages(vec![shard.clone()]),
-                pb::ShardsOutcome { streams: vec![(&shard).into()], bytes: 0, long_pages: true },
+                TooLarge::LongPages { shards: vec![shard.clone()], are_enough: true, span_ns: 9 },
+                pb::ShardsOutcome { streams: vec![(&shard).into()], bytes: 0, long_pages: true, page_span_ns: 9 },
             ),
         ] {
             assert_eq!(pb::ShardsOutcome::from(size.clone()), message);

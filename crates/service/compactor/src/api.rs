@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use axum::{
     Json, Router,
-    extract::State,
+    extract::{Query, State},
     http::StatusCode,
     response::{IntoResponse, Response},
     routing::{get, post},
@@ -37,8 +37,14 @@ pub(crate) fn router(queues: JobQueues, api: Arc<Api>) -> Router {
     run.merge(routes.with_state(api))
 }
 
-async fn run(State(queues): State<JobQueues>) -> Response {
-    match queues.run_now().await {
+#[derive(serde::Deserialize)]
+struct RunParams {
+    #[serde(rename = "final", default)]
+    is_final: bool,
+}
+
+async fn run(State(queues): State<JobQueues>, Query(params): Query<RunParams>) -> Response {
+    match if params.is_final { queues.run_to_the_end().await } else { queues.run_now().await } {
         Ok(summary) if summary.is_idle() => StatusCode::NO_CONTENT.into_response(),
         Ok(summary) => Json(summary).into_response(),
         Err(error @ CompactError::Stopping) => (StatusCode::SERVICE_UNAVAILABLE, error.to_string()).into_response(),

@@ -110,6 +110,17 @@ impl JobQueues {
         self.detached(async move { queues.run_with_room().await }).await
     }
 
+    /// Runs the merges that wait for further folds, and then a forced round. Both go on if the caller stops waiting.
+    pub(crate) async fn run_to_the_end(&self) -> Result<FoldSummary, CompactError> {
+        let queues = self.clone();
+        let run = async move {
+            let mut total = queues.merge.run_now(Scope::Final).await?;
+            total.add(&queues.run_with_room().await?);
+            Ok(total)
+        };
+        self.detached(run).await
+    }
+
     /// Returns the segment format that this compactor writes.
     pub(crate) fn segment_format(&self) -> SegmentFormat {
         self.context.config.segment_format

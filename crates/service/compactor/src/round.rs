@@ -49,6 +49,8 @@ pub(crate) enum Scope {
     Share,
     /// Everything, whoever owns it.
     All,
+    /// Everything, and the merges that otherwise wait for further folds.
+    Final,
 }
 
 impl Scope {

@@ -160,7 +160,8 @@ impl Worker {
     /// Takes this compactor's share from the ring as it is now.
     fn divide(&mut self, scope: Scope) {
         let division = self.notifier.division();
-        self.context.division = if scope == Scope::All { division.undivided() } else { division };
+        self.context.division =
+            if matches!(scope, Scope::All | Scope::Final) { division.undivided() } else { division };
     }
 
     /// Runs the queue's [`Job`]s until no work is left. Only a root that cannot be read ends the round early. Any other
@@ -184,7 +185,7 @@ impl Worker {
         if self.queue == JobQueue::Collect && self.context.division.is_leader {
             Box::pin(self.collect(&mut round, forced)).await;
         }
-        self.merge.begin_round(&self.context, forced);
+        self.merge.begin_round(&self.context, scope);
         // An ordinary round needs no second pass, since the next one follows at once.
         let end = self.context.clock.now().saturating_add(FORCED_ROUND_MAX);
         while Box::pin(self.take_turns(&mut round, scope)).await? {

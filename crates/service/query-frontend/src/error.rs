@@ -62,6 +62,11 @@ impl QueryError {
         self.code == ErrorCode::MemoryLimit
     }
 
+    /// Returns whether the query did not fit into its own memory limit, or beside other queries.
+    pub(crate) fn is_out_of_memory(&self) -> bool {
+        self.is_memory_limit() || self.status == 429
+    }
+
     /// Returns whether the request was found wrong or too costly.
     pub(crate) fn is_refusal(&self) -> bool {
         matches!(self.status, 400 | 429)

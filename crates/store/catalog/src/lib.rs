@@ -47,9 +47,9 @@ pub use log::{
     MISSING_OBJECTS_MAX, Registration, Volume, WatermarkRecord, corruption_cause, decode_seal_archive,
 };
 pub use plan::{
-    Absence, FoldPolicy, GRACE, Garbage, MergeGroup, MergeJob, MergePolicy, MergeReason, References, UnfoldedItem,
-    by_object, day_of, dead_bytes, kept_after, oldest_kept, plan_days, plan_fold, plan_merges, plan_moves,
-    raise_cutoffs,
+    Absence, DayShape, FoldPolicy, GRACE, Garbage, MergeGroup, MergeJob, MergePolicy, MergeReason, NewDays, References,
+    UnfoldedItem, by_object, day_of, dead_bytes, kept_after, oldest_kept, plan_days, plan_fold, plan_merges,
+    plan_moves, raise_cutoffs,
 };
 pub use records::{
     Archived, ClusterId, DeleteInForce, DeleteLedger, DeleteStatus, PeriodRecord, PeriodState, Postdated, TimeRecord,

@@ -23,7 +23,7 @@ mod simulation;
 pub use self::{
     absence::Absence,
     cutoff::{kept_after, raise_cutoffs},
-    days::{day_of, plan_days},
+    days::{DayShape, NewDays, day_of, plan_days},
     fold::{FoldPolicy, UnfoldedItem, plan_fold},
     gc::{GRACE, Garbage, References, oldest_kept},
     merge::{MergeGroup, MergeJob, MergeReason, plan_merges},

@@ -117,7 +117,8 @@ impl Importer {
         let snapshot = self.committer.snapshot(table.day).await?;
         let (share_runs, mut targets) = (state.attempts <= SHARED_RUN_ATTEMPTS, Vec::new());
         for (tenant, plan) in plan.tenants.iter().filter(|(_, plan)| plan.pending_streams > 0) {
-            targets.extend(snapshot.targets(&context, tenant, plan.chunk_counts.pending_bytes, share_runs)?);
+            let (bytes, streams) = (plan.chunk_counts.pending_bytes, plan.pending_streams);
+            targets.extend(snapshot.targets(&context, tenant, bytes, streams, share_runs)?);
         }
         drop(snapshot);
         let slicer = Slicer::new(plan, targets, context.settings.budgets.slice_bytes);

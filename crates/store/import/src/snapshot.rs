@@ -6,7 +6,7 @@ use std::{
 };
 
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_catalog::{Catalog, Content, DeleteRequest, Entry, LogObject, MergePolicy, WINDOW_NS, keys};
+use skald_catalog::{Catalog, Content, DayShape, DeleteRequest, Entry, LogObject, MergePolicy, WINDOW_NS, keys};
 use skald_copies::Identity;
 use skald_model::{CommitVector, TenantId, TimeRange, Timestamp, Writer};
 use skald_retention::Retention;
@@ -77,21 +77,27 @@ impl Snapshot {
         Ok(Self { day, content, requests, unfolded })
     }
 
-    /// The windows of a tenant's day, newest first. `bytes` is the uncompressed size to import.
+    /// The windows of a tenant's day, newest first. `bytes` is the uncompressed size of the `streams` to import.
     pub(crate) fn targets(
         &self,
         context: &Context,
         tenant: &TenantId,
         bytes: u64,
+        streams: u64,
         share_runs: bool,
     ) -> Result<Vec<Arc<Target>>> {
         let ((start, end), root) = (self.day, self.content.root());
         let mut entries: Vec<&Entry> = self.content.find(tenant, start..end).collect();
         // Compactors treat a day as one window as soon as one section does, which must not happen while it is open.
-        let is_settled = |end: Timestamp| end.later_by(MergePolicy::default().promote_grace) <= context.now();
+        let policy = MergePolicy::default();
+        let is_settled = |end: Timestamp| end.later_by(policy.promote_grace) <= context.now();
         let day_ns = end.0 - start.0;
+        let shape = DayShape { windows: (day_ns / WINDOW_NS) as u64, raw_bytes: bytes, streams };
         let is_one_window = match entries.is_empty() {
-            true => is_settled(end) && bytes <= context.settings.budgets.day_window_bytes,
+            true => {
+                shape.suits_one_window(start, context.now(), &policy)
+                    && bytes <= context.settings.budgets.day_window_bytes
+            }
             false => entries.iter().any(|entry| entry.section.key.window_len == day_ns as u64),
         };
         let window_ns = if is_one_window { day_ns } else { WINDOW_NS };

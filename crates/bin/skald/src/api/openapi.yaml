@@ -948,6 +948,8 @@ paths:
       tags: [Cluster operations]
       summary: Run all due folds, merges and removals, and wait for completion
       x-roles: [compactor]
+      parameters:
+        - {name: final, in: query, schema: {type: boolean}, description: "Also merge the sections of earlier folds that would wait 15 minutes for more lines. Use it after the last push of a backfill, until the status is 204."}
       responses: {"200": {description: "A summary of the work done.", content: {application/json: {}}}, "204": {description: "There was nothing to do."}}
   /compactor/rewrite:
     x-needs: operate

@@ -161,6 +161,11 @@ impl TryFrom<pb::ShardsOutcome> for TooLarge {
             return Ok(Self::Bytes(message.bytes));
         }
         let shards = message.streams.iter().map(StreamRange::try_from).collect::<Result<_, _>>()?;
-        Ok(if message.long_pages { Self::LongPages(shards) } else { Self::Shards(shards) })
+        let (are_enough, span_ns) = (message.long_pages, message.page_span_ns);
+        Ok(if are_enough || span_ns > 0 {
+            Self::LongPages { shards, are_enough, span_ns }
+        } else {
+            Self::Shards(shards)
+        })
     }
 }

@@ -118,7 +118,9 @@ impl From<TooLarge> for pb::ShardsOutcome {
         match size {
             TooLarge::Bytes(bytes) => Self { bytes, ..Self::default() },
             TooLarge::Shards(shards) => Self { streams: shards.iter().map(Into::into).collect(), ..Self::default() },
-            TooLarge::LongPages(shards) => Self { long_pages: true, ..TooLarge::Shards(shards).into() },
+            TooLarge::LongPages { shards, are_enough, span_ns } => {
+                Self { long_pages: are_enough, page_span_ns: span_ns, ..TooLarge::Shards(shards).into() }
+            }
         }
     }
 }

@@ -139,14 +139,19 @@ impl FoldInput {
             };
             objects += 1;
             for section in &object.directory.sections {
-                let day = Some(day_of(&section.key)).filter(|day| days.contains(day));
+                let day = Some(day_of(&section.key)).filter(|day| days.promoted.contains(day));
                 let key = day.unwrap_or_else(|| section.key.clone());
                 inputs.entry(key).or_default().push(Input::from(Entry::flushed(&object.object, section)));
             }
         }
         let groups =
             inputs.into_iter().flat_map(|(key, inputs)| Group::bounded(&key, inputs, policy.group_streams_max));
-        let groups = groups.map(|group| group.compared_with_imports(view.content()));
+        let groups = groups.map(|mut group| {
+            // No merge would follow to build the full-text index of such a window.
+            let is_one_flush = group.inputs.iter().all(|input| input.object == group.inputs[0].object);
+            group.may_adopt = !(is_one_flush && days.divided.contains(&day_of(&group.key)));
+            group.compared_with_imports(view.content())
+        });
         Self { groups: groups.collect(), objects, ended }
     }
 }

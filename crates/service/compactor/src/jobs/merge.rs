@@ -12,6 +12,7 @@ use super::context::Context;
 use crate::{
     error::CompactError,
     rewrite::{Group, Input, TargetRun},
+    round::Scope,
     summary::FoldSummary,
 };
 
@@ -39,12 +40,15 @@ pub(crate) struct MergeJob {
     order: Order,
     /// In a forced round, how far the logs were folded at its beginning.
     horizon: Option<CommitVector>,
+    /// The round also runs the merges that become due within this time.
+    lookahead: Duration,
 }
 
 impl MergeJob {
-    /// Notes the beginning of a round. A `forced` one leaves out later folds, or it would last as long as these arrive.
-    pub(crate) fn begin_round(&mut self, context: &Context, forced: bool) {
-        self.horizon = forced.then(|| context.state.view().root().consumed.clone());
+    /// Notes the beginning of a round. A forced one leaves out later folds, or it would last as long as these arrive.
+    pub(crate) fn begin_round(&mut self, context: &Context, scope: Scope) {
+        self.horizon = scope.is_forced().then(|| context.state.view().root().consumed.clone());
+        self.lookahead = if scope == Scope::Final { context.config.merge.close_grace } else { Duration::ZERO };
     }
 
     /// Runs the most urgent merge (C2 and C3), or returns `None` if there is none. `forced` plans eagerly, without
@@ -60,7 +64,8 @@ impl MergeJob {
         }
         let base = context.state.content();
         let now = Timestamp(context.wall_clock.now_ns());
-        let Some(job) = self.order.next(plan(context, now, forced, self.horizon.as_ref())) else {
+        let planned = plan(context, now.later_by(self.lookahead), forced, self.horizon.as_ref());
+        let Some(job) = self.order.next(planned) else {
             self.idle = (!forced).then_some(Idle { generation, since: elapsed });
             return Ok(None);
         };

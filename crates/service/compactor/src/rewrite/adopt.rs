@@ -45,7 +45,8 @@ pub(super) fn candidates(
     for (position, (input @ Input { section, skipped_pages, .. }, index)) in
         group.inputs.iter().zip(indexes).enumerate()
     {
-        if is_of_large_flush(input, &group.inputs)
+        if group.may_adopt
+            && is_of_large_flush(input, &group.inputs)
             && skipped_pages.is_empty()
             && packs.would_encode_like(index)
             && index.streams().iter().all(|stream| visible.hiding(&stream.labels(), stream.times()).is_empty())

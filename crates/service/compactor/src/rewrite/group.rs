@@ -29,6 +29,8 @@ pub(crate) struct Group {
     /// Tenant and window of the output.
     pub(crate) key: SectionKey,
     pub(crate) inputs: Vec<Input>,
+    /// Whether flushed sections may be copied instead of encoded again.
+    pub(crate) may_adopt: bool,
     /// The existing run that the output joins. `None` starts a new run.
     pub(super) target_run: Option<TargetRun>,
     /// Sections of the target run. Input rows that they already hold are dropped.
@@ -42,7 +44,8 @@ pub(crate) struct Group {
 impl Group {
     /// A group whose output is a new run.
     pub(crate) fn new(key: SectionKey, inputs: Vec<Input>) -> Self {
-        Self { key, inputs, target_run: None, existing: Vec::new(), imported: Vec::new(), generation: 0 }
+        let (existing, imported) = Default::default();
+        Self { key, inputs, may_adopt: true, target_run: None, existing, imported, generation: 0 }
     }
 
     /// Divides `inputs` into groups whose [index weights](SectionEntry::index_weight) add up to at most `weight_max`.

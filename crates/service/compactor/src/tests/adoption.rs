@@ -5,15 +5,17 @@ use std::sync::{
     atomic::{AtomicU64, Ordering::Relaxed},
 };
 
+use axum::{body::Body, http::Request};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use skald_blob::Operation;
 use skald_catalog::{Entry, keys};
 use skald_limits::{ChunkEncoding, Period, StreamRetention};
-use skald_model::{Labels, RowsBuilder, Timestamp, Writer};
+use skald_model::{Labels, Rows, RowsBuilder, SegmentFormat, Timestamp, Writer};
 use skald_segment::{Codec, Directory, Located, SectionEntry, SectionIndex, WriterOptions, sort_rows, verify};
+use tower::ServiceExt;
 
 use super::{
-    cluster::Cluster,
+    cluster::{Cluster, NOW_MS},
     deletion::delete_api,
     imported::{PUSHED, import, key, rows},
     site::Site,
@@ -218,5 +220,49 @@ async fn the_probe_tells_copies_from_interleaved_rows() {
         flush_large(&cluster, id, &texts).await;
         let new = vec![Input::from(flushed(&cluster, id).await)];
         assert_eq!(probe.finds_copies(cluster.catalog.store(), new).await.unwrap(), expect, "{id}");
+    }
+}
+
+/// Returns whether each folded section has a full-text index, after the length of its window in hours.
+async fn windows(cluster: &Cluster) -> Vec<(u64, bool)> {
+    let mut windows = Vec::new();
+    for Entry { object, section, .. } in cluster.content().await.entries() {
+        let bytes = cluster.catalog.store().get(object).await.unwrap();
+        let index = bytes.slice(section.index.start as usize..section.index.end as usize);
+        let is_indexed = SectionIndex::decode(section, &index).unwrap().full_text().is_some();
+        windows.push((section.key.window_len / HOUR_NS as u64, is_indexed));
+    }
+    windows
+}
+
+const HOUR_NS: i64 = 3_600_000_000_000;
+
+/// A section of 3 MB in 50 streams, in one hour of the day before yesterday.
+fn hour_of_pods(hour: i64) -> (SectionKey, Rows) {
+    let day = (NOW_MS as i64 / 86_400_000 - 2) * 24 * HOUR_NS;
+    let mut rows = RowsBuilder::new();
+    for number in 0..10_000 {
+        let labels = Labels::from_pairs([("pod", (100 + number / 200).to_string())]);
+        let line = format!("request {} {}", number * 7919 % 100_003, "was served in time ".repeat(15));
+        rows.push(&labels, Timestamp(day + hour * HOUR_NS + number % 200), PUSHED, line.as_bytes(), []);
+    }
+    let window_start = Timestamp(day + hour / 2 * 2 * HOUR_NS);
+    (SectionKey { window_start, window_len: 2 * HOUR_NS as u64, ..key() }, rows.finish())
+}
+
+#[tokio::test]
+async fn a_backfill_of_many_pods_keeps_its_windows_and_each_gets_a_full_text_index() {
+    let mut cluster = cluster();
+    cluster.set_format(SegmentFormat::V2);
+    cluster.config.merge.short_range_bytes_max = 1 << 20;
+    cluster.flush_rows("i", 1, [hour_of_pods(0), hour_of_pods(2)]).await;
+    cluster.flush_rows("i", 2, [hour_of_pods(3)]).await;
+    let compactor = cluster.compactor();
+    compactor.run_now().await.unwrap();
+    assert_eq!(windows(&cluster).await, [(2, true), (2, false), (2, false)], "two flushes wait for their merge");
+    for status in [200, 204] {
+        let request = Request::post("/compactor/run?final=true").body(Body::empty()).unwrap();
+        assert_eq!(compactor.router().oneshot(request).await.unwrap().status(), status);
+        assert_eq!(windows(&cluster).await, [(2, true), (2, true)]);
     }
 }

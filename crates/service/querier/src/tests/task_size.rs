@@ -49,6 +49,7 @@ async fn large_tasks_tell_whether_their_pages_span_several_splits() {
         };
         let outcome = world.run(Task::Metric(task)).await;
         assert!(matches!(&outcome, Outcome::Shards(shards) if shards.long_pages == is_long), "{outcome:?}");
+        assert!(matches!(&outcome, Outcome::Shards(it) if (it.page_span_ns > 720 * SECOND) == is_long), "{outcome:?}");
     }
 }
 

@@ -43,7 +43,7 @@ pub(crate) fn limited<T>(
         }
     }
     let largest = too_large.into_iter().max_by_key(|size| match size {
-        TooLarge::Shards(shards) | TooLarge::LongPages(shards) => (shards.len(), 0),
+        TooLarge::Shards(shards) | TooLarge::LongPages { shards, .. } => (shards.len(), 0),
         TooLarge::Bytes(bytes) => (0, *bytes),
     });
     match largest {

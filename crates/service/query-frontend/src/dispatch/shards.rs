@@ -239,7 +239,7 @@ async fn leaf_task(
 /// Returns the shards of a task that cannot be split by time. Queriers never answer such a task with a mere size.
 fn shards_of(size: TooLarge) -> Result<Vec<StreamRange>, QueryError> {
     match size {
-        TooLarge::Shards(shards) | TooLarge::LongPages(shards) => Ok(shards),
+        TooLarge::Shards(shards) | TooLarge::LongPages { shards, .. } => Ok(shards),
         TooLarge::Bytes(_) => Err(unexpected_outcome()),
     }
 }

@@ -33,6 +33,13 @@ pub(crate) fn long_interval(interval_ns: i64, long_ns: i64) -> i64 {
     interval_ns * parts.unwrap_or(1)
 }
 
+/// Returns the least allowed multiple of `interval_ns` that covers `span_ns`, or else the largest.
+pub(crate) fn covering_interval(interval_ns: i64, span_ns: i64) -> i64 {
+    let factors = [1].into_iter().chain(INTERVAL_FACTORS.into_iter().rev());
+    let mut lengths = factors.map(|factor| interval_ns.saturating_mul(factor));
+    lengths.find(|length| *length >= span_ns).unwrap_or(interval_ns.saturating_mul(INTERVAL_FACTORS[0]))
+}
+
 /// Splits a log query, in its direction. An `interval_ns` of 0 gives one split.
 pub(crate) fn log_splits((mut from, end): TimeRange, interval_ns: i64, direction: Direction) -> Vec<TimeRange> {
     if interval_ns <= 0 || from == end {
@@ -113,13 +120,14 @@ pub(crate) fn joined_up_to(
     joined
 }
 
-/// Divides consecutive `splits` into `count` parts or more, as far as there are splits. The parts end where the windows
-/// of storage do, so they share few sections, and are the same for a range that moves with the clock.
-pub(crate) fn aligned_parts(splits: &[StepSplit], count: usize, interval_ns: i64) -> Vec<&[StepSplit]> {
+/// Divides consecutive `splits` into `count` parts or more, as far as there are splits and the parts can last `least_ns`.
+/// The parts end where the windows of storage do, so they share few sections, and are the same for a range that moves with
+/// the clock.
+pub(crate) fn aligned_parts(splits: &[StepSplit], count: usize, interval_ns: i64, least_ns: i64) -> Vec<&[StepSplit]> {
     let Some((first, last)) = splits.first().zip(splits.last()) else { return Vec::new() };
     let even_ns = last.end_ns.saturating_sub(first.start_ns) / i64::try_from(count.max(1)).unwrap_or(i64::MAX);
     let length_ns = if even_ns >= DAY_NS { even_ns / DAY_NS * DAY_NS } else { long_interval(interval_ns, even_ns) };
-    let part_of = |split: &StepSplit| split.start_ns.div_euclid(length_ns.max(1));
+    let part_of = |split: &StepSplit| split.start_ns.div_euclid(length_ns.max(least_ns).max(1));
     if part_of(first) == part_of(last) {
         return splits.chunks(1).collect();
     }
@@ -218,7 +226,7 @@ mod tests {
         for (hours, count, expect) in table {
             let splits = hours.clone().map(|hour| StepSplit { start_ns: hour * HOUR, end_ns: hour * HOUR + 1 });
             let splits: Vec<_> = splits.collect();
-            let lengths: Vec<_> = aligned_parts(&splits, count, HOUR).iter().map(|part| part.len()).collect();
+            let lengths: Vec<_> = aligned_parts(&splits, count, HOUR, 0).iter().map(|part| part.len()).collect();
             assert_eq!(lengths, expect, "{hours:?} {count}");
         }
     }

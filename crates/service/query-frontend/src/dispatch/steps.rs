@@ -3,6 +3,10 @@
 //! Every task queries the ingesters and reads indexes again. So all splits start as one task. A querier that finds it too
 //! large says by how much before it reads any rows, and the task is divided accordingly: by time, or by streams if
 //! these are so quiet that one page spans several splits.
+//!
+//! Over a long range, the shards of a query such as `topk` can return too many series, and a grouped quantile has no shards.
+//! Such a query is divided into parts as long as a page, so that each page is read about twice. A part that does not fit in
+//! memory is divided further.
 
 mod division;
 
@@ -39,16 +43,18 @@ pub(crate) fn compute_steps<'a>(
     splits: Vec<StepSplit>,
 ) -> BoxFuture<'a, Result<(StepResults, Stats), QueryError>> {
     let bytes_max = request.task_bytes_max().unwrap_or(COMBINED_BYTES_MAX).min(COMBINED_BYTES_MAX);
-    compute_within(dispatcher, request, task, splits, bytes_max)
+    compute_within(dispatcher, request, task, splits, bytes_max, true)
 }
 
-/// Like [`compute_steps`]. A task that combines splits may read `bytes_max`.
+/// Like [`compute_steps`]. A task that combines splits may read `bytes_max`. With `minds_pages`, no part is shorter than
+/// the pages that it reads.
 fn compute_within<'a>(
     dispatcher: &'a Dispatcher,
     request: &'a RequestContext,
     task: MetricTask,
     splits: Vec<StepSplit>,
     bytes_max: NonZeroU64,
+    mut minds_pages: bool,
 ) -> BoxFuture<'a, Result<(StepResults, Stats), QueryError>> {
     Box::pin(async move {
         let mut stats = Stats::default();
@@ -60,6 +66,8 @@ fn compute_within<'a>(
             return Ok((vec![(all, result)], stats));
         }
         let mut division = Division { count: usize::MAX, bytes_max };
+        let interval_ns = request.limits.split_queries_by_interval.as_nanos();
+        let mut page_ns = 0;
         if !request.scope.is_multi_tenant() {
             let combined = MetricTask { divisible: true, bytes_max: Some(bytes_max), ..task.clone() };
             let size = match run_metric_task_once(dispatcher, request, combined, &mut stats).await? {
@@ -67,18 +75,25 @@ fn compute_within<'a>(
                 Limited::TooLarge(size) => size,
             };
             division = Division::of(&size, bytes_max, request.task_bytes_max(), dispatcher.concurrency(request));
-            if let TooLarge::LongPages(shards) = size
-                && distribution_of(dispatcher, &task).await?.suits_long_ranges()
-            {
-                let task = MetricTask { bytes_max: request.task_bytes_max(), ..task };
-                let result = run_sharded(dispatcher, request, task, Some(division.join(&shards)), &mut stats).await?;
-                return Ok((vec![(all, result)], stats));
+            if let TooLarge::LongPages { shards, are_enough, span_ns } = size {
+                if minds_pages {
+                    page_ns = split::covering_interval(interval_ns, span_ns);
+                }
+                let is_within_page = all.end_ns.saturating_sub(all.start_ns) < page_ns;
+                let suits = are_enough && distribution_of(dispatcher, &task).await?.suits_long_ranges();
+                if suits || is_within_page {
+                    let whole = MetricTask { bytes_max: request.task_bytes_max(), ..task.clone() };
+                    match run_sharded(dispatcher, request, whole, Some(division.join(&shards)), &mut stats).await {
+                        Err(error) if !suits && error.is_out_of_memory() => (minds_pages, page_ns) = (false, 0),
+                        result => return Ok((vec![(all, result?)], stats)),
+                    }
+                }
             }
         }
-        let interval_ns = request.limits.split_queries_by_interval.as_nanos();
         let mut parts = Vec::new();
-        for part in split::aligned_parts(&splits, division.count, interval_ns) {
-            parts.push(compute_within(dispatcher, request, task.clone(), part.to_vec(), division.bytes_max));
+        for part in split::aligned_parts(&splits, division.count, interval_ns, page_ns) {
+            let (task, splits) = (task.clone(), part.to_vec());
+            parts.push(compute_within(dispatcher, request, task, splits, division.bytes_max, minds_pages));
         }
         let mut results = Vec::new();
         for (more, cost) in try_join_all(parts).await? {

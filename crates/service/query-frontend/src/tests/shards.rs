@@ -14,6 +14,7 @@ fn divided(task: &Task) -> Result<Outcome, RpcError> {
             streams: vec![first.clone(), second.clone()],
             bytes: 0,
             long_pages: true,
+            page_span_ns: 0,
         }))
     };
     let (metric, streams) = match task {
@@ -82,6 +83,50 @@ async fn long_pages_are_sharded_instead_of_split() {
         assert_eq!(status, 200, "{query}: {body}");
         assert_eq!(world.take_tasks().len() == 3, is_sharded, "{query}");
         assert!(!is_sharded || body.contains(r#"[[0,"3"],[10800,"3"]]"#), "{query}: {body}");
+    }
+}
+
+#[tokio::test]
+async fn other_graphs_are_divided_into_parts_as_long_as_a_page_if_these_fit_in_memory() {
+    let queries = [
+        "topk(5, sum by (user) (rate(X | json [1m])))",
+        "quantile_over_time(0.5, X | unwrap n [1m]) by (app)",
+        "avg_over_time(X | unwrap n [1m]) by (app)",
+    ];
+    // Minutes that a page spans, the most hours that fit in memory, and the hours of the parts that read rows.
+    for (minutes, fitting, expect) in [(30, 24, 1), (110, 24, 2), (1400, 24, 24), (110, 1, 1), (1400, 1, 1)] {
+        let read = Arc::new(std::sync::Mutex::new(std::collections::BTreeSet::new()));
+        let noted = read.clone();
+        let world = World::new(Limits::default(), move |task| {
+            let metric = match task {
+                Task::Leaf(leaf) => leaf.metric.as_ref().unwrap(),
+                Task::Metric(metric) => metric,
+                other => panic!("unexpected task {other:?}"),
+            };
+            let hours = (metric.end_ns - metric.start_ns) / HOUR + 1;
+            match divided(task)? {
+                Outcome::Shards(shards) => {
+                    Ok(Outcome::Shards(pb::ShardsOutcome { page_span_ns: minutes * HOUR / 60, ..shards }))
+                }
+                _ if hours > fitting => {
+                    let message = "the query needs too much memory (max_query_memory)".to_owned();
+                    Ok(Outcome::Error(pb::TaskError { status: 400, message, ..Default::default() }))
+                }
+                outcome => {
+                    noted.lock().unwrap().insert((metric.start_ns / HOUR, hours));
+                    Ok(outcome)
+                }
+            }
+        });
+        for query in queries {
+            let encoded: String =
+                query.replace('X', "{app=\"x\"}").bytes().map(|byte| format!("%{byte:02x}")).collect();
+            let uri = format!("/loki/api/v1/query_range?query={encoded}&start=0&end=85800&step=600");
+            let (status, body) = world.get(&uri, &[("cache-control", "no-cache")]).await;
+            assert_eq!(status, 200, "{query}: {body}");
+            let parts = (0..24).step_by(expect as usize).map(|start| (start, expect)).collect();
+            assert_eq!(std::mem::take(&mut *read.lock().unwrap()), parts, "{query}, pages of {minutes} minutes");
+        }
     }
 }
 

@@ -1,5 +1,9 @@
 //! Promotion of a day's small windows to one window. A merge does this once the day is over. A fold does it directly if
 //! it receives all of the day's rows.
+//!
+//! One window for a day makes the catalog small and queries over months cheap. But rows are sorted by stream, so a query
+//! over five minutes then reads a page of each stream, or all pages if the streams are quiet. A day for which that is
+//! expensive keeps its windows until it is too old to be searched often. A promoted day is never split again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,60 +13,101 @@ use skald_segment::{SectionEntry, SectionKey};
 use super::policy::MergePolicy;
 use crate::state::{DAY_NS, Entry};
 
+/// Usual bytes of lines in a page.
+const PAGE_BYTES: u64 = 1 << 20;
+
+/// After a promotion, a short range may read as much as this many average windows have.
+const WINDOWS_READ_MAX: u64 = 2;
+
 /// The UTC day of a window, as a window.
 pub fn day_of(key: &SectionKey) -> SectionKey {
     let start = Timestamp(key.window_start.0.div_euclid(DAY_NS).saturating_mul(DAY_NS));
     SectionKey { window_start: start, window_len: DAY_NS as u64, ..key.clone() }
 }
 
-/// The size of a day's sections.
-#[derive(Clone, Copy, Default)]
-pub(super) struct DaySize {
-    bytes: u64,
-    streams: u64,
+/// The figures of a tenant's day that decide the cost of a short range.
+#[derive(Clone, Copy, Debug)]
+pub struct DayShape {
+    /// Number of windows with rows.
+    pub windows: u64,
+    /// Bytes of lines and metadata.
+    pub raw_bytes: u64,
+    /// Most streams that have rows around one time.
+    pub streams: u64,
 }
 
-impl DaySize {
-    pub(super) fn with(self, section: &SectionEntry) -> Self {
-        Self { bytes: self.bytes + section.stored_bytes, streams: self.streams.saturating_add(section.index_weight()) }
+impl DayShape {
+    /// Whether the queries of this `day` are served well by one window at `now`.
+    pub fn suits_one_window(self, day: Timestamp, now: Timestamp, policy: &MergePolicy) -> bool {
+        let end = day.saturating_add(DAY_NS);
+        let page_of_each_stream = self.streams.saturating_mul(PAGE_BYTES);
+        let is_cheap = self.raw_bytes.min(page_of_each_stream) <= policy.short_range_bytes_max
+            || page_of_each_stream <= self.raw_bytes / self.windows.max(1) * WINDOWS_READ_MAX;
+        end.later_by(if is_cheap { policy.promote_grace } else { policy.many_streams_grace }) <= now
     }
 }
 
-/// Whether a day of this many windows and this size is promoted to one window at `now`.
-pub(super) fn should_promote(
-    day: Timestamp,
-    windows: usize,
-    size: DaySize,
-    now: Timestamp,
-    policy: &MergePolicy,
-) -> bool {
-    let over = day.saturating_add(DAY_NS).later_by(policy.promote_grace) <= now;
-    let small = size.bytes < policy.promote_bytes_max.saturating_mul(windows as u64);
-    let fits = size.bytes <= policy.job_bytes_max && size.streams <= policy.group_streams_max;
-    over && small && windows > 1 && fits
+/// Whether the `sections` of one tenant's day are promoted to one window at `now`.
+pub(super) fn should_promote(sections: &[&SectionEntry], now: Timestamp, policy: &MergePolicy) -> bool {
+    let windows: BTreeSet<_> = sections.iter().map(|section| section.key.window_start).collect();
+    if windows.len() < 2 {
+        return false;
+    }
+    let sum =
+        |size: fn(&SectionEntry) -> u64| sections.iter().map(|section| size(section)).fold(0, u64::saturating_add);
+    let (windows, stored_bytes) = (windows.len() as u64, sum(|section| section.stored_bytes));
+    let is_small = stored_bytes < policy.promote_bytes_max.saturating_mul(windows);
+    let fits = stored_bytes <= policy.job_bytes_max && sum(SectionEntry::index_weight) <= policy.group_streams_max;
+    let shape = DayShape { windows, raw_bytes: sum(|section| section.raw_bytes), streams: peak_streams(sections) };
+    is_small && fits && shape.suits_one_window(day_of(&sections[0].key).window_start, now, policy)
 }
 
-/// Returns the days that a fold of the `flushed` sections writes as one window each, to save the merge that would
-/// follow at once. These are past days without folded sections, as imports produce. `entries` are all entries of a
-/// root.
+/// Estimates [`DayShape::streams`]. An entry does not name its streams. Sections that follow each other in time mostly have
+/// the same streams. Sections that overlap have different streams, because each has its own owner or range of labels.
+fn peak_streams(sections: &[&SectionEntry]) -> u64 {
+    let changes = sections.iter().flat_map(|section| {
+        let (from, to) = section.times();
+        [(from, i128::from(section.streams)), (to, -i128::from(section.streams))]
+    });
+    let mut changes: Vec<(Timestamp, i128)> = changes.collect();
+    changes.sort_unstable();
+    let (mut streams, mut peak) = (0, 0);
+    for (_, change) in changes {
+        streams += change;
+        peak = streams.max(peak);
+    }
+    u64::try_from(peak).unwrap_or(u64::MAX)
+}
+
+/// The past days of which a fold receives several windows and which have no folded sections, as after a backfill.
+#[derive(Debug, Default)]
+pub struct NewDays {
+    /// The fold writes these days as one window each, to save the merge that would follow at once.
+    pub promoted: BTreeSet<SectionKey>,
+    /// These days keep their windows.
+    pub divided: BTreeSet<SectionKey>,
+}
+
+/// Plans the days of a fold of the `flushed` sections. `entries` are all entries of a root.
 pub fn plan_days<'a>(
     flushed: impl IntoIterator<Item = &'a SectionEntry>,
     entries: impl IntoIterator<Item = &'a Entry>,
     now: Timestamp,
     policy: &MergePolicy,
-) -> BTreeSet<SectionKey> {
-    let mut days: BTreeMap<SectionKey, (BTreeSet<Timestamp>, DaySize)> = BTreeMap::new();
+) -> NewDays {
+    let mut days: BTreeMap<SectionKey, Vec<&SectionEntry>> = BTreeMap::new();
     for section in flushed {
-        let (windows, size) = days.entry(day_of(&section.key)).or_default();
-        windows.insert(section.key.window_start);
-        *size = size.with(section);
+        days.entry(day_of(&section.key)).or_default().push(section);
     }
-    days.retain(|day, (windows, size)| should_promote(day.window_start, windows.len(), *size, now, policy));
-    let mut days: BTreeSet<SectionKey> = days.into_keys().collect();
+    days.retain(|day, sections| {
+        let is_over = day.window_start.saturating_add(DAY_NS).later_by(policy.promote_grace) <= now;
+        is_over && sections.iter().any(|section| section.key != sections[0].key)
+    });
     if !days.is_empty() {
         entries.into_iter().for_each(|entry| _ = days.remove(&day_of(&entry.section.key)));
     }
-    days
+    let (promoted, divided) = days.keys().cloned().partition(|day| should_promote(&days[day], now, policy));
+    NewDays { promoted, divided }
 }
 
 #[cfg(test)]
@@ -70,18 +115,57 @@ mod tests {
     use super::*;
     use crate::state::samples::{entry, section};
 
+    const HOUR: i64 = DAY_NS / 24;
+
+    /// The sections of a day with `megabytes` in `windows`. In each window, every owner has two flushes of its streams.
+    fn day(windows: i64, megabytes: u64, owners: u64, streams: u64) -> Vec<SectionEntry> {
+        let flush = |hour: i64| {
+            let usual = section("t", hour * HOUR, (hour + 1) * HOUR - 1, 0, "a1");
+            let key =
+                SectionKey { window_start: Timestamp(hour / 2 * 2 * HOUR), window_len: 2 * HOUR as u64, ..usual.key };
+            let raw_bytes = (megabytes << 20) / (2 * windows as u64 * owners);
+            SectionEntry { key, raw_bytes, streams: streams / owners, ..usual }
+        };
+        (0..2 * windows).flat_map(|hour| vec![flush(hour); owners as usize]).collect()
+    }
+
     #[test]
-    fn a_day_with_too_many_streams_stays_in_its_windows() {
-        let policy = MergePolicy { group_streams_max: 100, ..MergePolicy::default() };
-        for (streams, expect) in [(100, true), (101, false)] {
-            let size = DaySize { bytes: 1, streams };
-            assert_eq!(should_promote(Timestamp(0), 2, size, Timestamp(2 * DAY_NS), &policy), expect);
+    fn a_day_with_too_many_streams_for_a_merge_stays_in_its_windows() {
+        let sections = day(2, 1, 1, 25);
+        for (group_streams_max, expect) in [(100, true), (99, false)] {
+            let policy = MergePolicy { group_streams_max, ..MergePolicy::default() };
+            assert_eq!(should_promote(&Vec::from_iter(&sections), Timestamp(99 * DAY_NS), &policy), expect);
+        }
+    }
+
+    #[test]
+    fn a_day_of_many_quiet_streams_is_promoted_only_once_it_is_old() {
+        // windows, megabytes of lines, owners, streams | whether the day is promoted when it is recent
+        let cases = [
+            (12, 30, 1, 10_000, true),
+            (12, 40, 1, 10_000, false),
+            (2, 40, 1, 10_000, false),
+            (12, 100, 1, 32, true),
+            (12, 100, 1, 33, false),
+            (12, 6000, 1, 990, true),
+            (12, 6000, 1, 1010, false),
+            (12, 6000, 10, 990, true),
+            (12, 6000, 10, 1010, false),
+        ];
+        let policy = MergePolicy::default();
+        for case @ (windows, megabytes, owners, streams, expect) in cases {
+            let sections = day(windows, megabytes, owners, streams);
+            for (days, expect) in [(2, expect), (14, expect), (15, true)] {
+                let now = Timestamp(days * DAY_NS);
+                assert_eq!(should_promote(&Vec::from_iter(&sections), now, &policy), expect, "{case:?} on day {days}");
+                let NewDays { promoted, divided } = plan_days(&sections, [], now, &policy);
+                assert_eq!((promoted.len(), divided.len()), (expect.into(), (!expect).into()), "{case:?}");
+            }
         }
     }
 
     #[test]
     fn folds_write_whole_days_where_a_merge_would_follow() {
-        const HOUR: i64 = DAY_NS / 24;
         let policy = MergePolicy { promote_bytes_max: 120, ..MergePolicy::default() };
         let at = |hour: i64, stored_bytes: u64| {
             let key = SectionKey {
@@ -108,7 +192,7 @@ mod tests {
             let flushed: Vec<_> = flushed.iter().map(|&(hour, bytes)| at(hour, bytes)).collect();
             let entries: Vec<_> = folded.iter().map(|&hour| entry("o", at(hour, 1))).collect();
             let days = plan_days(&flushed, &entries, Timestamp(hour * HOUR), &policy);
-            let hours: Vec<i64> = days.iter().map(|day| day.window_start.0 / HOUR).collect();
+            let hours: Vec<i64> = days.promoted.iter().map(|day| day.window_start.0 / HOUR).collect();
             assert_eq!(hours, expect, "{flushed:?} at {hour}");
         }
     }

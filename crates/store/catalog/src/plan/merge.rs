@@ -2,7 +2,7 @@
 //!
 //! Each fold adds a run to every window for which it has rows. While a window is open, only its small runs are merged,
 //! and only if there are many. Once it is closed, all its runs are merged into one. Finally, a day's windows are merged
-//! into one if they are small. Each row is thus written at most three times, or four if its window has
+//! into one if that [pays off](super::days). Each row is thus written at most three times, or four if its window has
 //! too many adopted sections for one merge.
 //!
 //! Rows that arrive after that are late. They are deduplicated against the window's run and join it as additional
@@ -19,7 +19,7 @@ use skald_model::{TenantId, Timestamp, imported};
 use skald_segment::{Level, SectionKey};
 
 use super::{
-    days::{DaySize, day_of, should_promote},
+    days::{day_of, should_promote},
     pieces::{Piece, by_piece, is_futile},
     policy::MergePolicy,
 };
@@ -89,7 +89,7 @@ pub fn plan_merges<'a>(
     let mut groups: Vec<(MergeReason, MergeGroup)> = Vec::new();
     // Most days have a single section, and so nothing to merge.
     for sections in days.values().filter(|sections| sections.len() > 1) {
-        planner.day(day_of(&sections[0].section.key).window_start, sections, &mut groups);
+        planner.day(sections, &mut groups);
     }
     groups.retain(|(_, group)| !is_futile(&group.inputs, &group.existing));
     planner.jobs(groups)
@@ -132,7 +132,7 @@ impl Run<'_> {
 
 impl Planner<'_> {
     /// Plans the groups of one tenant's day.
-    fn day(&self, start: Timestamp, sections: &[&Entry], groups: &mut Vec<(MergeReason, MergeGroup)>) {
+    fn day(&self, sections: &[&Entry], groups: &mut Vec<(MergeReason, MergeGroup)>) {
         let promoted = sections.iter().any(|entry| entry.section.key.window_len == DAY_NS as u64);
         let mut windows: BTreeMap<(Timestamp, u64), Vec<&Entry>> = BTreeMap::new();
         for &entry in sections {
@@ -140,8 +140,7 @@ impl Planner<'_> {
             let key = if promoted { day_of(&entry.section.key) } else { key(entry) };
             windows.entry((key.window_start, key.window_len)).or_default().push(entry);
         }
-        let size = sections.iter().fold(DaySize::default(), |size, entry| size.with(&entry.section));
-        if should_promote(start, windows.len(), size, self.now, self.policy) {
+        if !promoted && should_promote(&Vec::from_iter(sections.iter().map(|it| &it.section)), self.now, self.policy) {
             groups.push((MergeReason::Promote, group(day_of(&sections[0].section.key), sections, &[])));
             return;
         }

@@ -10,6 +10,10 @@ pub struct MergePolicy {
     pub close_grace: Duration,
     /// Time after its end at which a day is merged into one window.
     pub promote_grace: Duration,
+    /// The same for a day in which one window would make short ranges expensive. Few queries reach older days.
+    pub many_streams_grace: Duration,
+    /// Bytes of lines that a short range can read without being expensive.
+    pub short_range_bytes_max: u64,
     /// A day is merged only if its windows average fewer stored bytes than this. Each level writes every byte once
     /// more, and large windows gain nothing from it.
     pub promote_bytes_max: u64,
@@ -41,6 +45,8 @@ impl Default for MergePolicy {
         Self {
             close_grace: Duration::from_secs(15 * 60),
             promote_grace: Duration::from_secs(2 * 3600),
+            many_streams_grace: Duration::from_secs(14 * 86_400),
+            short_range_bytes_max: 32 << 20,
             promote_bytes_max: 256 << 20,
             open_runs_max: 8,
             open_run_bytes_max: 4 << 20,

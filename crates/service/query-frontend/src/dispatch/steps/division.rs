@@ -27,7 +27,7 @@ impl Division {
     ) -> Self {
         let bytes = match size {
             TooLarge::Bytes(bytes) => *bytes,
-            TooLarge::Shards(shards) | TooLarge::LongPages(shards) => {
+            TooLarge::Shards(shards) | TooLarge::LongPages { shards, .. } => {
                 refused_at.get().saturating_mul(shards.len() as u64)
             }
         };
@@ -38,7 +38,7 @@ impl Division {
         let count = match size {
             // These are the bytes of whole sections, of which the query may read little.
             TooLarge::Bytes(_) => with_spare(INDEXED_BYTES_MAX).max(slots.map_or(0, NonZeroUsize::get)),
-            TooLarge::Shards(_) | TooLarge::LongPages(_) => with_spare(bytes_max.get()),
+            TooLarge::Shards(_) | TooLarge::LongPages { .. } => with_spare(bytes_max.get()),
         };
         Self { count, bytes_max }
     }

@@ -175,10 +175,11 @@ impl Estimate {
         }
         let count = total.div_ceil(bytes_max);
         let has_long_pages = request.divisible && self.has_long_pages(context, count);
+        let span_ns = (self.page_cost_ns / self.page_cost.max(1.0)) as i64;
         let shards = context.compute(move |_, _| Ok(cut(self.weights, count, self.by_service))).await?;
-        // With far fewer shards than needed, only a split by time spreads the work.
-        if has_long_pages && shards.len() as u64 * 2 > count {
-            return Err(Failure::TooLarge(TooLarge::LongPages(shards)));
+        if has_long_pages {
+            let are_enough = shards.len() as u64 * 2 > count;
+            return Err(Failure::TooLarge(TooLarge::LongPages { shards, are_enough, span_ns }));
         }
         // A task that cannot be divided runs whatever its size.
         if request.divisible || shards.len() > 1 { Err(Failure::TooLarge(TooLarge::Shards(shards))) } else { Ok(()) }
