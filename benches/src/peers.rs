@@ -155,7 +155,8 @@ pub(crate) async fn logs(logs: LogsOptions) -> Result<()> {
     let read = |path: &PathBuf| fs::read_to_string(path).with_context(|| format!("--queries {}", path.display()));
     let named_queries = logs.queries.as_ref().map(read).transpose()?;
     eprintln!("reading {}", logs.folder.display());
-    let folder = Folder { pods: logs.pods, ..Folder::read(&logs.folder, logs.megabytes * 1_000_000, HISTORY_SECONDS)? };
+    let mut folder = Folder::read(&logs.folder, logs.megabytes * 1_000_000, HISTORY_SECONDS)?;
+    folder.pods = logs.pods;
     for note in &folder.notes {
         eprintln!("note: {note}");
     }

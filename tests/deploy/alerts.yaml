@@ -35,6 +35,26 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{alertname="SkaldClockInDoubt", namespace="behind"}', value: 1}]
       - {expr: *firing, eval_time: 25m}
+  # One catalog grows by 2 % of its limit a day, one has stopped growing, and one is nearly full.
+  - interval: 5m
+    input_series:
+      - {series: 'skald_compactor_catalog_memory_bytes{namespace="growing"}', values: 6336+1x300}
+      - {series: 'skald_compactor_catalog_memory_bytes{namespace="slow"}', values: 1000+1x300}
+      - {series: 'skald_compactor_catalog_memory_bytes{namespace="steady"}', values: 10000+0x300}
+      - {series: 'skald_compactor_catalog_memory_bytes{namespace="full"}', values: 12000+0x300}
+      - {series: 'skald_compactor_catalog_memory_limit_bytes{namespace="growing"}', values: 14400+0x300}
+      - {series: 'skald_compactor_catalog_memory_limit_bytes{namespace="slow"}', values: 14400+0x300}
+      - {series: 'skald_compactor_catalog_memory_limit_bytes{namespace="steady"}', values: 14400+0x300}
+      - {series: 'skald_compactor_catalog_memory_limit_bytes{namespace="full"}', values: 14400+0x300}
+      - {series: 'skald_compactor_catalog_root_bytes{namespace="full"}', values: 70000000+0x300}
+      - {series: 'skald_compactor_catalog_root_bytes{namespace="steady"}', values: 60000000+0x300}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 24h
+        exp_samples:
+          - {labels: '{alertname="SkaldCatalogOutgrowsMemory", namespace="growing"}', value: 1}
+          - {labels: '{alertname="SkaldCatalogOutgrowsMemory", namespace="full"}', value: 1}
+          - {labels: '{alertname="SkaldCatalogRootLarge", namespace="full"}', value: 1}
   # Compactors of 1.0.0 do not say whether a jump is harmless.
   - interval: 5m
     input_series:

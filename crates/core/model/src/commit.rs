@@ -3,7 +3,7 @@
 //! Each ingester owns one log in the bucket, named by its [`Writer`] id. Object `seq` of a log is its `seq`-th flush. A
 //! [`CommitVector`] holds, for each writer, the position that a reader has seen or requires.
 
-use std::{collections::BTreeMap, fmt, sync::Arc};
+use std::{collections::HashSet, fmt, sync::Arc};
 
 /// Identity of a log. It belongs to a WAL directory and survives restarts of the ingester. Limited to `[A-Za-z0-9_-]`,
 /// so it can be a path segment of an object key. Cheap to clone.
@@ -45,52 +45,99 @@ pub struct LogPosition {
 }
 
 /// A sequence number for each writer. Absent writers are at 0.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CommitVector(BTreeMap<Writer, u64>);
+///
+/// Every entry of the catalog has a vector, and most name the same writers. So vectors can [share](WriterLists) that list.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct CommitVector {
+    /// Sorted. `None` in place of an empty list.
+    writers: Option<Arc<Vec<Writer>>>,
+    seqs: Vec<u64>,
+}
 
 impl CommitVector {
     /// Creates an empty vector, which requires and covers nothing.
     pub const fn new() -> Self {
-        Self(BTreeMap::new())
+        Self { writers: None, seqs: Vec::new() }
+    }
+
+    fn writers(&self) -> &[Writer] {
+        self.writers.as_deref().map_or(&[], Vec::as_slice)
     }
 
     /// The number of `writer`, 0 when absent.
     pub fn get(&self, writer: &Writer) -> u64 {
-        self.0.get(writer).copied().unwrap_or(0)
+        self.writers().binary_search(writer).map_or(0, |at| self.seqs[at])
     }
 
     /// Raises `writer` to at least `seq`; never lowers. A `seq` of 0 adds nothing.
     pub fn raise(&mut self, writer: &Writer, seq: u64) {
-        if seq > self.get(writer) {
-            self.0.insert(writer.clone(), seq);
+        match self.writers().binary_search(writer) {
+            Ok(at) => self.seqs[at] = self.seqs[at].max(seq),
+            Err(at) if seq > 0 => {
+                Arc::make_mut(self.writers.get_or_insert_default()).insert(at, writer.clone());
+                self.seqs.insert(at, seq);
+            }
+            Err(_) => {}
         }
     }
 
     /// Raises every writer to at least its position in `other`.
     pub fn merge(&mut self, other: &Self) {
-        for (writer, &seq) in &other.0 {
+        for (writer, seq) in other.iter() {
             self.raise(writer, seq);
         }
     }
 
     /// True if this vector is at or past `need` for every writer.
     pub fn covers(&self, need: &Self) -> bool {
-        need.0.iter().all(|(writer, &seq)| self.get(writer) >= seq)
+        need.iter().all(|(writer, seq)| self.get(writer) >= seq)
     }
 
     /// Writers and their numbers in the order of writer ids.
     pub fn iter(&self) -> impl Iterator<Item = (&Writer, u64)> {
-        self.0.iter().map(|(writer, &seq)| (writer, seq))
+        self.writers().iter().zip(self.seqs.iter().copied())
     }
 
     /// Number of writers.
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.seqs.len()
     }
 
     /// True when no writer is named.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.seqs.is_empty()
+    }
+}
+
+impl fmt::Debug for CommitVector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.iter()).finish()
+    }
+}
+
+/// Interns the writers of many vectors.
+#[derive(Debug, Default)]
+pub struct WriterLists {
+    lists: HashSet<Arc<Vec<Writer>>>,
+    writers: HashSet<Writer>,
+}
+
+impl WriterLists {
+    /// Makes `vector` share its writers with the earlier ones. Returns the bytes on the heap that it does not share.
+    pub fn share(&mut self, vector: &mut CommitVector) -> usize {
+        vector.seqs.shrink_to_fit();
+        let mut bytes = size_of_val(&*vector.seqs);
+        let Some(list) = &mut vector.writers else { return bytes };
+        if let Some(known) = self.lists.get(list) {
+            *list = known.clone();
+            return bytes;
+        }
+        for writer in list.iter().filter(|writer| self.writers.insert((*writer).clone())) {
+            bytes += writer.0.len() + size_of::<[usize; 4]>();
+        }
+        *list = Arc::new(list.iter().map(|writer| self.writers.get(writer).unwrap_or(writer).clone()).collect());
+        self.lists.insert(list.clone());
+        bytes + size_of_val(&list[..]) + size_of::<[usize; 8]>()
     }
 }
 

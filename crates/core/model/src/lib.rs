@@ -64,7 +64,7 @@ pub mod varint;
 
 pub use batch::{BatchEncoder, BatchError, BatchId, StreamBatch, StreamBatchBuilder};
 pub use byte_set::ByteSet;
-pub use commit::{CommitVector, LogPosition, Writer};
+pub use commit::{CommitVector, LogPosition, Writer, WriterLists};
 pub use condition::LineCondition;
 pub use distinct::Distinct;
 pub use error_code::ErrorCode;

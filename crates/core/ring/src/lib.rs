@@ -39,6 +39,7 @@ mod state;
 mod stored;
 mod token_file;
 mod view;
+mod write_set;
 
 #[cfg(test)]
 mod tests;
@@ -58,7 +59,8 @@ pub use quorum::{Progress, QuorumTracker, ReadTracker};
 pub use read_quorum::{NoQuorum, ReadQuorum};
 pub use state::{Record, Rings, UNSEALED_KEPT_MS};
 pub use token_file::{TokenFileError, decode_tokens, encode_tokens};
-pub use view::{Member, ReadSet, ReplicaSet, RingError, RingView};
+pub use view::{Member, ReadSet, RingView};
+pub use write_set::{ReplicaSet, RingError};
 
 /// Ring of the ingesters. It determines the targets of writes and reads.
 pub const INGESTER_RING: &str = "ingester";

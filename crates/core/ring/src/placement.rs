@@ -3,13 +3,14 @@
 //! Each instance has a 32-bit token. Token and key are mixed into a score, and the instances with the highest scores
 //! own the key, best first. Every instance therefore owns an equal share of the keys regardless of the tokens, like a
 //! token circle with infinitely many tokens. A join moves only the keys of the new instance, and a departure only those
-//! of the departed one. Second and third replicas are spread as evenly as first ones. A lookup costs one multiply-mix
+//! of the departed one. A lookup costs one multiply-mix
 //! per instance, which beats searching a token table for up to a few hundred instances.
 //!
 //! Two instances can have the same token if a data directory was copied. [`seeds`] resolves this deterministically: the
 //! instance that registered first keeps the token.
 
-use crate::{Instance, State};
+use crate::{Instance, Member, State};
+use smallvec::SmallVec;
 use std::{collections::HashMap, sync::Arc};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -67,4 +68,45 @@ pub(crate) fn seeds(instances: &[Arc<Instance>]) -> Vec<u64> {
             }
         })
         .collect()
+}
+
+/// Maps `key` to one of `count` buckets by Lamping's and Veach's jump consistent hash. A further bucket takes an equal share
+/// of the keys, and no other key moves.
+pub(crate) fn jump(mut key: u64, count: usize) -> usize {
+    let (mut bucket, mut next) = (0, 0);
+    while next < count as u64 {
+        bucket = next;
+        key = mix(key.wrapping_add(1));
+        next = ((bucket + 1) << 31) / ((key >> 33) + 1);
+    }
+    bucket as usize
+}
+
+/// The highest scores so far, best first, at most `limit`, and one per zone if wanted.
+pub(crate) struct Best<'a>(SmallVec<[(u64, &'a Member); 6]>, usize);
+
+impl<'a> Best<'a> {
+    pub(crate) fn new(limit: usize) -> Self {
+        Self(SmallVec::new(), limit)
+    }
+
+    pub(crate) fn members(self) -> impl Iterator<Item = &'a Member> {
+        self.0.into_iter().map(|(_, member)| member)
+    }
+
+    pub(crate) fn offer(&mut self, score: u64, member: &'a Member, one_per_zone: bool) {
+        let Self(kept, limit) = self;
+        if kept.len() == *limit && kept.last().is_none_or(|last| score <= last.0) {
+            return;
+        }
+        if one_per_zone && let Some(same) = kept.iter().position(|k| k.1.zone == member.zone) {
+            if kept[same].0 >= score {
+                return;
+            }
+            kept.remove(same);
+        }
+        let at = kept.iter().position(|k| k.0 < score).unwrap_or(kept.len());
+        kept.insert(at, (score, member));
+        kept.truncate(*limit);
+    }
 }

@@ -1,12 +1,15 @@
 //! Versions of the protocol between processes, which members announce in their records.
 
-use crate::{COMPACTOR_RING, INDEX_GATEWAY_RING, INGESTER_RING, Record, RingConfig, Rings, State};
+use crate::{COMPACTOR_RING, DISTRIBUTOR_RING, INDEX_GATEWAY_RING, INGESTER_RING, Record, RingConfig, Rings, State};
 
 /// The version of this release. Skald 0.6.1 announces 1, and stored records of earlier releases may have 0.
-pub const PROTOCOL: u32 = 2;
+pub const PROTOCOL: u32 = 3;
 
 /// The first version that reads archives of delete requests, and knows retired logs.
 const ARCHIVES_FROM: u32 = 2;
+
+/// The first version whose ingesters allow for streams that move, and whose distributors derive standbys from the owner.
+const FEW_SETS_FROM: u32 = 3;
 
 /// The oldest version beside which this release can run.
 const PEERS_FROM: u32 = 2;
@@ -49,6 +52,15 @@ impl Rings {
         Ok(())
     }
 
+    /// Whether the standbys in `ring` are derived from the owner. Beside an older distributor, a stream would have two sets
+    /// of standbys for the whole rollout. An older ingester would count the streams of both against their limit.
+    pub(crate) fn supports_few_replica_sets(&self, ring: &str, now_ms: u64, config: &RingConfig) -> bool {
+        let is_old = |record: &Record| record.instance.state != State::Left && record.instance.protocol < FEW_SETS_FROM;
+        let is_running =
+            |record: &Record| now_ms.saturating_sub(record.seen_ms) <= config.heartbeat_timeout.as_millis() as u64;
+        !self.records(ring).any(is_old) && !self.records(DISTRIBUTOR_RING).any(|it| is_old(it) && is_running(it))
+    }
+
     /// Whether compactors may delete the delete records and SEALs that archives replace. A copy of the rings without a
     /// gateway or an ingester proves nothing, since its process may be cut off from the others.
     pub fn supports_archives(&self) -> bool {
@@ -64,7 +76,7 @@ impl Rings {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{DISTRIBUTOR_RING, Instance};
+    use crate::Instance;
 
     #[test]
     fn only_another_running_member_of_an_old_protocol_is_refused() {

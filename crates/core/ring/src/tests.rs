@@ -9,6 +9,7 @@ mod missing_logs;
 mod placement;
 mod read_quorum;
 mod shards;
+mod write_sets;
 
 use crate::{Instance, RingConfig, RingView, Rings, State};
 
@@ -27,6 +28,7 @@ pub(crate) fn member(id: &str, zone: &str) -> Instance {
     instance.zone = zone.to_owned();
     instance.state = State::Active;
     instance.registered_ms = 1000;
+    instance.protocol = crate::PROTOCOL;
     instance
 }
 

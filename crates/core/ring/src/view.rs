@@ -3,8 +3,7 @@
 //! A view is a pure function of state, time and settings, and is cheap to create. Health changes with time alone, so
 //! create a new view for every request or every few hundred milliseconds.
 //!
-//! Writes go to the RF best-placed members in placement ([`Instance::has_place`]), in distinct zones when zone-aware. A
-//! member that cannot accept the write is not replaced and counts as failed.
+//! Writes go to RF members in placement ([`Instance::has_place`]), which `write_set` chooses.
 //!
 //! Reads go to every registered instance and to forgotten members with a recent heartbeat, which may be alive, hold
 //! rows and return. A write needs floor(rf/2)+1 replicas, so a read tolerates floor(rf/2) failed instances or zones. A
@@ -12,33 +11,14 @@
 
 use crate::{
     Instance, RingConfig, Rings, State,
-    placement::{score, seeds, spread},
+    placement::{Best, score, seeds, spread},
 };
 use skald_model::{CommitVector, LogPosition};
 use smallvec::SmallVec;
-use std::{collections::BTreeSet, sync::Arc};
-
-/// Error from selecting replicas.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RingError {
-    /// No member takes part in placement.
-    #[error("empty ring")]
-    Empty,
-    /// Too few members of the replica set can take the write. The text is Loki's, clients see it.
-    #[error("at least {required} live replicas required, could only find {found}{}", unhealthy_text(.unhealthy))]
-    TooFewReplicas {
-        /// The quorum.
-        required: usize,
-        /// Number of replicas that can accept the write.
-        found: usize,
-        /// The addresses of those that cannot.
-        unhealthy: Vec<String>,
-    },
-}
-
-fn unhealthy_text(unhealthy: &[String]) -> String {
-    if unhealthy.is_empty() { String::new() } else { format!(" - unhealthy instances: {}", unhealthy.join(",")) }
-}
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, OnceLock},
+};
 
 /// An instance in a view.
 #[derive(Clone, Debug)]
@@ -53,7 +33,7 @@ pub struct Member {
     pub(crate) seed: u64,
     /// Cached [`Instance::has_place`]. With the zone number below, lookups read only the chosen members' records.
     pub(crate) has_place: bool,
-    zone: u32,
+    pub(crate) zone: u32,
 }
 
 impl Member {
@@ -65,22 +45,6 @@ impl Member {
     /// True if it can accept a write right now.
     pub fn takes_writes(&self) -> bool {
         self.healthy && self.instance.state == State::Active && self.instance.read_only_since_ms.is_none()
-    }
-}
-
-/// The write targets of one key.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ReplicaSet {
-    /// The members that can take it, best-placed first; at least [`ReplicaSet::quorum`] of them.
-    pub targets: SmallVec<[Arc<Instance>; 5]>,
-    /// Number of targets that must acknowledge.
-    pub quorum: usize,
-}
-
-impl ReplicaSet {
-    /// Returns a tracker for the targets' responses.
-    pub fn tracker(&self) -> crate::QuorumTracker {
-        crate::QuorumTracker::new(self.targets.len(), self.quorum)
     }
 }
 
@@ -104,6 +68,10 @@ pub struct RingView {
     /// Forgotten members with a log that may still be alive.
     forgotten: Vec<Member>,
     flush_up_to_ms: u64,
+    /// [`Rings::supports_few_replica_sets`].
+    pub(crate) has_few_sets: bool,
+    /// For each zone, the positions of its members by rank. Only writes need them.
+    pub(crate) columns: OnceLock<Vec<Vec<usize>>>,
 }
 
 impl RingView {
@@ -146,7 +114,8 @@ impl RingView {
             })
             .collect();
         let flush_up_to_ms = mark_losses(&mut members, &mut forgotten, timeout_ms);
-        Self { members, config: *config, leaving, forgotten, flush_up_to_ms }
+        let has_few_sets = state.supports_few_replica_sets(ring, now_ms, config);
+        Self { members, config: *config, leaving, forgotten, flush_up_to_ms, has_few_sets, columns: OnceLock::new() }
     }
 
     /// All registered members in the order of their ids.
@@ -187,25 +156,6 @@ impl RingView {
         self.members.iter().filter(|m| !m.healthy)
     }
 
-    /// The replicas of the stream with this ring token.
-    ///
-    /// # Errors
-    /// When fewer than a quorum of them can take a write.
-    pub fn replicas_for_write(&self, token: u32) -> Result<ReplicaSet, RingError> {
-        let set = self.placed(token);
-        if set.is_empty() {
-            return Err(RingError::Empty);
-        }
-        let targets: SmallVec<[Arc<Instance>; 5]> =
-            set.iter().filter(|m| m.takes_writes()).map(|m| m.instance.clone()).collect();
-        let quorum = self.config.quorum();
-        if targets.len() < quorum {
-            let unhealthy = set.iter().filter(|m| !m.takes_writes()).map(|m| m.instance.addr.clone()).collect();
-            return Err(RingError::TooFewReplicas { required: quorum, found: targets.len(), unhealthy });
-        }
-        Ok(ReplicaSet { targets, quorum })
-    }
-
     /// Returns the instances that a read must query: all registered ones in any state, and recently forgotten ones.
     pub fn read_set(&self) -> ReadSet {
         let by_zone = self.config.zone_awareness;
@@ -221,7 +171,7 @@ impl RingView {
         for member in self.members.iter().filter(|m| m.takes_writes()) {
             best.offer(score(member.seed, key), member, false);
         }
-        best.0.into_iter().map(|(_, member)| member.instance.clone()).collect()
+        best.members().map(|member| member.instance.clone()).collect()
     }
 
     /// True when the instance `id` is among the `count` owners of a key.
@@ -252,17 +202,8 @@ impl RingView {
 
     /// Returns a copy of the view with other members.
     pub(crate) fn with_members(&self, members: Vec<Member>) -> Self {
-        Self { members, leaving: self.leaving.clone(), forgotten: self.forgotten.clone(), ..*self }
-    }
-
-    /// The members that make up the replica set of a key, up or not.
-    fn placed(&self, token: u32) -> SmallVec<[&Member; 5]> {
-        let key = spread(token);
-        let mut best = Best::new(self.config.replication_factor);
-        for member in self.members.iter().filter(|m| m.has_place) {
-            best.offer(score(member.seed, key), member, self.config.zone_awareness);
-        }
-        best.0.into_iter().map(|(_, member)| member).collect()
+        let (leaving, forgotten) = (self.leaving.clone(), self.forgotten.clone());
+        Self { members, leaving, forgotten, columns: OnceLock::new(), ..*self }
     }
 }
 
@@ -282,29 +223,4 @@ fn mark_losses(members: &mut [Member], forgotten: &mut [Member], timeout_ms: u64
         }
     }
     flush_up_to_ms
-}
-
-/// The highest scores so far, best first, at most `limit`, and one per zone if wanted.
-struct Best<'a>(SmallVec<[(u64, &'a Member); 6]>, usize);
-
-impl<'a> Best<'a> {
-    fn new(limit: usize) -> Self {
-        Self(SmallVec::new(), limit)
-    }
-
-    fn offer(&mut self, score: u64, member: &'a Member, one_per_zone: bool) {
-        let Self(kept, limit) = self;
-        if kept.len() == *limit && kept.last().is_none_or(|last| score <= last.0) {
-            return;
-        }
-        if one_per_zone && let Some(same) = kept.iter().position(|k| k.1.zone == member.zone) {
-            if kept[same].0 >= score {
-                return;
-            }
-            kept.remove(same);
-        }
-        let at = kept.iter().position(|k| k.0 < score).unwrap_or(kept.len());
-        kept.insert(at, (score, member));
-        kept.truncate(*limit);
-    }
 }

@@ -48,6 +48,8 @@ pub struct CompactorConfig {
     pub refusal_percent: u32,
     /// Whether only one replica flushes each row. Otherwise one compactor folds all logs, so that it sees all copies.
     pub has_frames: bool,
+    /// Memory that the catalog may take. Beyond it, all jobs stop.
+    pub catalog_bytes_max: u64,
     /// Cores that folds may use, and merges as well.
     pub cores: usize,
     /// Bytes of lines below which a part of a job is not worth a compactor of its own. Each part adds a section.
@@ -76,6 +78,7 @@ impl Default for CompactorConfig {
             disk_percent: 0,
             refusal_percent: 90,
             has_frames: true,
+            catalog_bytes_max: u64::MAX,
             cores: 1,
             part_bytes: 32 << 20,
             peer_timeout: Duration::from_secs(600),

@@ -4,7 +4,7 @@ use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge},
     registry::Registry,
 };
-use skald_catalog::{Content, LossRecord, LossState};
+use skald_catalog::{Capacity, Content, LossRecord, LossState, Root};
 use skald_model::Timestamp;
 use skald_server::MetricRegistry;
 
@@ -43,6 +43,9 @@ pub(crate) struct CompactorMetrics {
     cutoff_ages: Family<[(&'static str, String); 1], Gauge>,
     pub(crate) clock_doubt: Gauge,
     pub(crate) clock_harmless: Gauge,
+    catalog_memory: Gauge,
+    catalog_memory_limit: Gauge,
+    root_size: Gauge,
     disk_used: Gauge,
     disk_size: Gauge,
     losses: Family<[(&'static str, &'static str); 1], Gauge>,
@@ -91,10 +94,26 @@ impl CompactorMetrics {
                 "skald_compactor_clock_doubt_harmless",
                 "1 if following a jump of the clock would remove no lines",
             ),
+            catalog_memory: registry
+                .metric("skald_compactor_catalog_memory_bytes", "Approximate memory that the catalog needs"),
+            catalog_memory_limit: registry.metric(
+                "skald_compactor_catalog_memory_limit_bytes",
+                "Memory of the catalog beyond which compaction stops",
+            ),
+            root_size: registry.metric(
+                "skald_compactor_catalog_root_bytes",
+                "Approximate size of the catalog's root, which may have 128 MiB",
+            ),
             disk_used: registry.metric("skald_compactor_store_disk_used_bytes", "Use of a directory store's disk"),
             disk_size: registry.metric("skald_compactor_store_disk_size_bytes", "Size of a directory store's disk"),
             losses: registry.metric("skald_compactor_losses", losses),
         }
+    }
+
+    pub(crate) fn catalog(&self, capacity: &Capacity, root: &Root) {
+        self.catalog_memory.set(capacity.needed_bytes() as i64);
+        self.catalog_memory_limit.set(i64::try_from(capacity.bytes_max()).unwrap_or(i64::MAX));
+        self.root_size.set(root.page_list_bytes() as i64);
     }
 
     pub(crate) fn disk(&self, disk: DiskSpace) {

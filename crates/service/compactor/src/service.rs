@@ -90,7 +90,7 @@ impl Compactor {
     /// Starts the queues. Returns without reading the bucket.
     pub fn start(parts: CompactorParts, registry: &mut Registry) -> Arc<Self> {
         let metrics = CompactorMetrics::register(registry);
-        let catalog = Catalog::new(parts.store, SHARD_ZERO);
+        let catalog = Catalog::new(parts.store, SHARD_ZERO).with_capacity(parts.config.catalog_bytes_max);
         let CompactorConfig { grace, retention_enabled, delete_cancel_period, has_frames, disk_percent, .. } =
             parts.config;
         let local_clock = parts.measure_disk.is_some().then(|| parts.wall_clock.clone());
@@ -120,11 +120,18 @@ impl Compactor {
             gateways: parts.gateways,
             wall_clock: parts.wall_clock.clone(),
         };
-        let cursor = RootCursor::new(catalog.clone(), parts.clock.clone(), grace);
+        // The API and the queues share one cursor, so that the catalog is in memory once.
+        let cursor = Arc::new(tokio::sync::Mutex::new(RootCursor::new(catalog.clone(), parts.clock.clone(), grace)));
         let workers = Workers::for_each_core().with_memory(parts.memory.clone());
         let deletions = Deletions::new(workers, metrics.failed_delete_requests.clone());
         let api = Arc::new(Api {
-            requests: RequestStore::new(catalog.clone(), cursor, time.clone(), parts.ids.clone(), notifier.clone()),
+            requests: RequestStore::new(
+                catalog.clone(),
+                cursor.clone(),
+                time.clone(),
+                parts.ids.clone(),
+                notifier.clone(),
+            ),
             limits: limits.clone(),
             deletions: deletions.clone(),
             sizes: sizes.clone(),
@@ -134,8 +141,15 @@ impl Compactor {
         });
         let rewriter = Rewriter::new(&catalog, &parts.config, parts.ids.clone(), limits.clone(), parts.memory);
         let (wall_clock, clock) = (parts.wall_clock, parts.clock);
-        let state =
-            CatalogState::new(catalog, &parts.config, wall_clock.clone(), clock.clone(), parts.ids, metrics.clone());
+        let state = CatalogState::new(
+            catalog,
+            cursor,
+            &parts.config,
+            wall_clock.clone(),
+            clock.clone(),
+            parts.ids,
+            metrics.clone(),
+        );
         let context = Context {
             state,
             division: Division::default(),

@@ -53,17 +53,17 @@ impl CatalogState {
     /// Creates an empty state without reading the bucket.
     pub(crate) fn new(
         catalog: Catalog,
+        cursor: Arc<tokio::sync::Mutex<RootCursor>>,
         config: &CompactorConfig,
         wall_clock: Clock,
         clock: MonotonicClock,
         ids: RandomIds,
         metrics: CompactorMetrics,
     ) -> Self {
-        let cursor = RootCursor::new(catalog.clone(), clock.clone(), config.grace);
-        let view = View::new(cursor.content().clone());
+        let view = View::new(Arc::new(Content::genesis(catalog.shard())));
         Self {
             catalog,
-            cursor: Arc::new(cursor.into()),
+            cursor,
             view,
             writers: BTreeSet::new(),
             writers_probe: Schedule::every(config.writers_probe),

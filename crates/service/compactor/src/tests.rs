@@ -1,4 +1,5 @@
 mod adoption;
+mod capacity;
 mod clock;
 mod cluster;
 mod damage;

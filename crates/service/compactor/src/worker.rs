@@ -144,6 +144,7 @@ impl Worker {
         let outcome = background::run(&workers, busy_since, Box::pin(self.run_jobs(scope, busy_since))).await;
         if self.queue == JobQueue::Fold {
             self.context.state.report_unfolded();
+            self.context.metrics.catalog(self.context.state.catalog().capacity(), self.context.state.view().root());
             // After a failure, the view may lack rows.
             let is_harmless = outcome.is_ok() && Box::pin(doubt::is_harmless(&self.context)).await;
             self.context.metrics.clock_harmless.set(is_harmless.into());

@@ -1,6 +1,7 @@
 //! Delivery of encoded rows: lets backlog wait, finds the tenant's ingesters, and maps their failures to the client's error.
-//! `replicate` sends the rows and counts the quorums.
+//! `combine` lets small pushes share their calls, and `replicate` sends the rows and counts the quorums.
 
+mod combine;
 mod replicate;
 
 use std::{sync::Arc, time::Duration};
@@ -11,7 +12,10 @@ use skald_ring::RingView;
 use skald_usage::Meter;
 
 pub(crate) use self::replicate::Replicator;
-use self::replicate::{RejectedStreams, ReplicateError};
+use self::{
+    combine::Combiner,
+    replicate::{RejectedStreams, ReplicateError},
+};
 use crate::{
     admission::PlacedBatch,
     push::{PushError, RejectedLines, Sender, excerpt::shorten},
@@ -48,7 +52,7 @@ pub(crate) enum AtStreamLimit {
 pub(crate) struct Delivery {
     ingester_ring: Arc<dyn Fn() -> Arc<RingView> + Send + Sync>,
     catch_up: Arc<CatchUp>,
-    replicator: Replicator,
+    combiner: Combiner,
     reporter: Reporter,
     meter: Arc<Meter>,
 }
@@ -61,7 +65,7 @@ impl Delivery {
         reporter: Reporter,
         meter: Arc<Meter>,
     ) -> Self {
-        Self { ingester_ring, catch_up, replicator, reporter, meter }
+        Self { ingester_ring, catch_up, combiner: Combiner::new(replicator), reporter, meter }
     }
 
     /// Sends the rows to their replicas. Backlog first waits for its turn.
@@ -76,7 +80,9 @@ impl Delivery {
             None => None,
         };
         let view = self.ingesters(&sender.tenant, limits);
-        let stored = self.replicator.replicate(&view, &sender.tenant, prepared.number, prepared.batches).await;
+        // Backlog is paced by the time that the ingesters take, so it must not wait for anything else.
+        let may_wait = permit.is_none();
+        let stored = self.combiner.replicate(&view, &sender.tenant, prepared.number, prepared.batches, may_wait).await;
         if let Some(permit) = permit {
             permit.finish(matches!(stored, Err(ReplicateError::Quorum(_) | ReplicateError::Busy)));
         }
@@ -100,7 +106,7 @@ impl Delivery {
 
     /// Waits at most [`DRAIN_TIMEOUT`] for the requests in flight.
     pub(crate) async fn drain(&self) {
-        self.replicator.drain(DRAIN_TIMEOUT).await;
+        self.combiner.drain(DRAIN_TIMEOUT).await;
     }
 
     /// The tenant's shard of the ingester ring.

@@ -21,9 +21,18 @@ use tokio::{
 };
 
 use crate::{
-    arrivals::Arrivals, dedup::RecentPushes, integrity::Integrity, listeners::Listeners, metrics::Metrics,
-    replication::Replication, sections::Sections, settings::Settings, streams::Streams, tables::Tables,
-    tenant_list::TenantList, wal_handle::WalHandle,
+    arrivals::Arrivals,
+    dedup::RecentPushes,
+    integrity::Integrity,
+    listeners::Listeners,
+    metrics::Metrics,
+    replication::Replication,
+    sections::Sections,
+    settings::Settings,
+    streams::{Moves, Streams},
+    tables::Tables,
+    tenant_list::TenantList,
+    wal_handle::WalHandle,
 };
 
 /// Size at which a new WAL file is started. Replay reads each file into memory as a whole.
@@ -62,6 +71,7 @@ pub(crate) struct Shared {
     pub(crate) disk_tight: AtomicBool,
     pub(crate) disk_check: Notify,
     pub(crate) healthy: AtomicUsize,
+    pub(crate) moves: Moves,
     push_permits: Semaphore,
     pub(crate) query_permits: Arc<Semaphore>,
 }
@@ -108,6 +118,7 @@ impl Shared {
             disk_tight: AtomicBool::new(false),
             disk_check: Notify::new(),
             healthy: AtomicUsize::new(1),
+            moves: Moves::default(),
             push_permits: Semaphore::new(PUSH_BYTES_MAX),
             query_permits: Arc::new(Semaphore::new(QUERIES_MAX)),
             settings,

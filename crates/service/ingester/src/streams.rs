@@ -6,11 +6,12 @@
 use std::{
     hash::{BuildHasher, Hash, Hasher},
     num::NonZeroU64,
+    time::Duration,
 };
 
 use hashbrown::{DefaultHashBuilder, HashMap, HashTable};
 use parking_lot::Mutex;
-use skald_model::{Labels, TenantId};
+use skald_model::{Labels, TenantId, Timestamp};
 
 /// The active streams of all tenants.
 #[derive(Default)]
@@ -123,6 +124,34 @@ impl Streams {
     }
 }
 
+/// Tells whether this ingester may still count streams that have moved to other ingesters.
+#[derive(Default)]
+pub(crate) struct Moves(Mutex<Placement>);
+
+#[derive(Default)]
+struct Placement {
+    version: Option<u64>,
+    /// Time at which the streams of earlier placements are no longer active.
+    overlap_end_ns: i64,
+}
+
+impl Moves {
+    /// Notes the [version of the placement](skald_ring::RingView::placement_version). A stream stays active for `idle`.
+    pub(crate) fn observe(&self, version: Option<u64>, now_ns: i64, idle: Duration) {
+        /// Distributors hear of a change at different times, and idle streams are removed only now and then.
+        const MARGIN: Duration = Duration::from_secs(300);
+        let mut placement = self.0.lock();
+        if version.is_none() || version != placement.version {
+            *placement = Placement { version, overlap_end_ns: Timestamp(now_ns).later_by(idle + MARGIN).0 };
+        }
+    }
+
+    /// The number of placements whose streams may be active. Moved streams must not be refused as too many.
+    pub(crate) fn placements(&self, now_ns: i64) -> usize {
+        if now_ns < self.0.lock().overlap_end_ns { 2 } else { 1 }
+    }
+}
+
 /// This ingester's share of a tenant's `global` stream limit (0 means unlimited). Each stream is stored on `replicas`
 /// of the `shard` ingesters that receive the tenant's rows.
 pub(crate) fn local_limit(global: u64, replicas: usize, shard: usize) -> usize {
@@ -173,6 +202,18 @@ mod tests {
             [(0, 3, 3, 0), (5000, 3, 3, 5000), (5000, 3, 10, 1500), (5000, 1, 3, 1667), (1, 1, 100, 1), (10, 3, 0, 10)]
         {
             assert_eq!(local_limit(global, replicas, shard), expect, "{global} {replicas} {shard}");
+        }
+    }
+
+    #[test]
+    fn two_placements_count_until_the_moved_streams_are_idle() {
+        const MINUTE: i64 = 60_000_000_000;
+        let moves = Moves::default();
+        let steps =
+            [(0, Some(1), 2), (34, Some(1), 2), (35, Some(1), 1), (40, Some(2), 2), (80, None, 2), (200, None, 2)];
+        for (minute, version, expect) in steps {
+            moves.observe(version, minute * MINUTE, Duration::from_secs(1800));
+            assert_eq!(moves.placements(minute * MINUTE), expect, "minute {minute}");
         }
     }
 }

@@ -4,8 +4,9 @@
 //! 2. `commit` creates the next root.
 //! 3. `cursor` follows the newest root, and commits on it while others commit too.
 //!
-//! `usage` adds up the stored bytes, and `formats` reads the segment formats of sections.
+//! `usage` adds up the stored bytes, `formats` reads the segment formats of sections, and `capacity` bounds the memory.
 
+mod capacity;
 mod commit;
 mod cursor;
 mod formats;
@@ -25,6 +26,7 @@ use skald_segment::{Directory, Located, SUFFIX_BYTES};
 
 pub(crate) use self::commit::CREATE_ATTEMPTS;
 pub use self::{
+    capacity::Capacity,
     commit::RootOutcome,
     cursor::{COMMITS_MAX, RootCursor},
     formats::format_range,
@@ -43,19 +45,20 @@ use crate::{
 /// Concurrent reads of pages and directories. A cold start reads all pages, and a bucket serves this many in parallel.
 pub(crate) const READS_MAX: usize = 8;
 
-/// Client for one shard's catalog. Stateless and cheap to clone.
+/// Client for one shard's catalog. Cheap to clone.
 #[derive(Clone)]
 pub struct Catalog {
     store: Arc<dyn BlobStore>,
     shard: Shard,
     /// Memory limit in bytes for the pages of a [`Content`].
     pages_max: Option<u64>,
+    capacity: Arc<Capacity>,
 }
 
 impl Catalog {
     /// The catalog of `shard` in `store`.
     pub fn new(store: Arc<dyn BlobStore>, shard: Shard) -> Self {
-        Self { store, shard, pages_max: None }
+        Self { store, shard, pages_max: None, capacity: Arc::new(Capacity::new(u64::MAX)) }
     }
 
     /// Limits the pages that a reader keeps in memory to about `bytes`. The oldest pages beyond that are left out (see
@@ -63,6 +66,17 @@ impl Catalog {
     #[must_use]
     pub fn with_memory_limit(self, bytes: u64) -> Self {
         Self { pages_max: Some(bytes), ..self }
+    }
+
+    /// Refuses roots whose pages take more than `bytes` of memory, for a user that needs all pages.
+    #[must_use]
+    pub fn with_capacity(self, bytes: u64) -> Self {
+        Self { capacity: Arc::new(Capacity::new(bytes)), ..self }
+    }
+
+    /// The capacity, which clones share.
+    pub fn capacity(&self) -> &Capacity {
+        &self.capacity
     }
 
     /// The shard.
@@ -181,8 +195,17 @@ impl Catalog {
     ///
     /// # Errors
     /// If neither a page nor its copy can be read. `NotFound` usually means that the root has been garbage-collected.
+    /// Also if the pages exceed the capacity.
     pub async fn content(&self, root: Arc<Root>, cached: Option<&Content>) -> Result<Content, CatalogError> {
-        let pages = self.pages(&root, cached).try_collect().await?;
+        self.capacity.admit(&root)?;
+        let (mut pages, mut stored, mut memory) = (Vec::with_capacity(root.pages.len()), 0, 0);
+        let mut reads = self.pages(&root, cached);
+        while let Some(table) = reads.try_next().await? {
+            stored += root.pages[pages.len()].bytes;
+            memory += table.as_ref().map_or(0, |table| table.memory_bytes());
+            self.capacity.check(&root, stored, memory)?;
+            pages.push(table);
+        }
         Ok(Content::partial(root, pages))
     }
 

@@ -74,6 +74,19 @@ pub enum CatalogError {
         /// The tenant of the query and the times of the page.
         extent: String,
     },
+    /// The pages of the catalog exceed the [`Capacity`](crate::Capacity).
+    #[error(
+        "the catalog needs about {} MB of memory, and may take {} MB, so compaction, retention and delete requests have \
+         stopped; pushes and queries go on. Raise the compactor's memory limit (common.memory_limit)",
+        .needed_bytes.div_ceil(1_000_000),
+        .bytes_max / 1_000_000
+    )]
+    TooLarge {
+        /// Approximate memory of all pages.
+        needed_bytes: u64,
+        /// The limit.
+        bytes_max: u64,
+    },
     /// A repair would give up rows that its plan did not name.
     #[error("{key} has other unreadable rows than when the repair was planned")]
     Unplanned {
@@ -121,7 +134,7 @@ impl CatalogError {
             Self::Lost { .. } | Self::LostPage { .. } | Self::Unplanned { .. } | Self::Write(_) | Self::Blocking(_) => {
                 false
             }
-            Self::ForeignVolume { .. } => false,
+            Self::ForeignVolume { .. } | Self::TooLarge { .. } => false,
             Self::Unsettled { .. } | Self::Moving { .. } | Self::Missing { .. } => true,
             Self::Format { .. } | Self::Segment { .. } | Self::Replaced { .. } => false,
         }

@@ -39,7 +39,7 @@ mod state;
 mod view;
 
 pub use audit::{Audit, LiveObject, Loss, LossKind, ObjectCheck, Overlap, Role, check_object, matches_checksums};
-pub use client::{COMMITS_MAX, Catalog, RootCursor, RootOutcome, Stored, format_range};
+pub use client::{COMMITS_MAX, Capacity, Catalog, RootCursor, RootOutcome, Stored, format_range};
 pub use error::CatalogError;
 pub use keys::{SHARD_ZERO, Shard};
 pub use log::{

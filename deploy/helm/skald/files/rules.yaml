@@ -235,6 +235,26 @@ groups:
           summary: 'The disk of the store at {{ $labels.instance }} will be nearly full within three days'
           description: 'Pushes fail on a full disk. To remove the oldest lines instead, set compactor.retention_disk_percent and compactor.retention_enabled.'
           runbook: docs/runbooks.md#skaldstorediskfilling
+      - alert: SkaldCatalogOutgrowsMemory
+        expr: |
+          max by (namespace, job) (skald_compactor_catalog_memory_bytes / skald_compactor_catalog_memory_limit_bytes) > 0.8
+          or
+          max by (namespace, job) (skald_compactor_catalog_memory_bytes / skald_compactor_catalog_memory_limit_bytes) > 0.4
+          and predict_linear(max by (namespace, job) (skald_compactor_catalog_memory_bytes / skald_compactor_catalog_memory_limit_bytes)[7d:1h], 28 * 86400) > 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'The catalog takes {{ $value | humanizePercentage }} of the memory that {{ $labels.job }} has for it'
+          description: 'It is nearly full, or will be within four weeks. Compaction and retention then stop. Raise the memory limit of the compactors.'
+          runbook: docs/runbooks.md#skaldcatalogoutgrowsmemory
+      - alert: SkaldCatalogRootLarge
+        expr: max by (namespace, job) (skald_compactor_catalog_root_bytes) > 64 * 1024 * 1024
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'The root of the catalog has {{ $value | humanize1024 }}B'
+          description: 'Compaction fails once it exceeds 128 MiB. Shorten the retention, or move tenants to another cluster.'
+          runbook: docs/runbooks.md#skaldcatalogrootlarge
       - alert: SkaldCompactionFails
         expr: sum by (namespace, job) (increase(skald_compactor_failures_total[30m])) > 5
         for: 15m

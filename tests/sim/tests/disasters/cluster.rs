@@ -164,6 +164,15 @@ impl Cluster {
         self.run_until(&format!("the readiness of {role:?}"), |cluster| cluster.is_ready(role))
     }
 
+    /// Scales an ingester down.
+    pub(crate) fn remove_ingester(&mut self, number: usize) -> Result<()> {
+        let role = Role::Ingester(number);
+        let leaving = self.started[&role].leave();
+        self.run_until(&format!("the end of {role:?}"), |_| leaving.is_finished())?;
+        self.kill(role);
+        leaving.now_or_never().context("a finished task")??
+    }
+
     pub(crate) fn is_ready(&self, role: Role) -> bool {
         self.started.get(&role).is_some_and(Started::is_ready)
     }

@@ -83,6 +83,11 @@ impl Role {
         }
     }
 
+    /// The zone of an ingester in a zone-aware ring. The first nine are in zones of 4, 3 and 2.
+    pub(crate) fn ring_zone(self) -> &'static str {
+        ["a", "b", "c", "a", "b", "c", "a", "b", "a"][self.number() % 9]
+    }
+
     pub(crate) fn id(self) -> String {
         format!("{self:?}").to_lowercase().replace('(', "-").replace(')', "")
     }
@@ -132,7 +137,7 @@ impl Environment {
             elapsed_ns,
             rng: Arc::new(Mutex::new(SmallRng::seed_from_u64(seed))),
             stores: Arc::default(),
-            ring: RingConfig { replication_factor, heartbeat_timeout, zone_awareness: false },
+            ring: RingConfig { replication_factor, heartbeat_timeout, zone_awareness: scenario.is_zone_aware },
             gossip: Gossip::in_process(clock.clone()),
             other_gossip: (1..scenario.zones).map(|_| Gossip::in_process(clock.clone())).collect(),
             network: Arc::new(Network::new(Arc::clone(&faults), coverage.clone())),

@@ -68,14 +68,14 @@ pub(crate) fn with_partition(seed: u64) -> Result<Counts> {
     Ok(cluster.environment.coverage.finish())
 }
 
-fn warm_up(seed: u64, scenario: Scenario) -> Result<Cluster> {
+pub(crate) fn warm_up(seed: u64, scenario: Scenario) -> Result<Cluster> {
     let mut cluster = Cluster::start(seed, scenario)?;
     let offset = Duration::from_millis(cluster.environment.below(3_000) as u64);
     cluster.run_for(WARM_UP + offset).context("before the trouble")?;
     Ok(cluster)
 }
 
-fn recover(mut cluster: Cluster, outlook: Outlook) -> Result<Counts> {
+pub(crate) fn recover(mut cluster: Cluster, outlook: Outlook) -> Result<Counts> {
     // A process that restarts cannot make up for damage from its memory.
     if !cluster.environment.one_in(3) {
         restart_readers(&mut cluster)?;

@@ -12,6 +12,7 @@
 //! - `partition`: three zones whose links fail. `progress`: what must still succeed, and how soon.
 //!   `alerting`: the rulers' connections, and their Alertmanager.
 //! - `throttling`: a bucket with a rate limit, and a greedy tenant. `brownout`: one that is slow or fails at random.
+//! - `large_ring`: nine to twelve ingesters in unequal zones, which join, fail in pairs and leave.
 //! - `omissions`: the situations in which an answer may lack lines, and must warn.
 //! - `refreshes`: pushes, flushes and removals during the lookups of the results cache.
 //! - `client`: pushes, deletes and queries. `question` checks each answer against the `reference`, a list of `line`s.
@@ -30,6 +31,7 @@ mod environment;
 mod fault;
 mod history;
 mod http;
+mod large_ring;
 mod line;
 mod network;
 mod omissions;

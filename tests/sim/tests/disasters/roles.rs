@@ -5,8 +5,8 @@ mod ruler;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use anyhow::Result;
-use axum::Router;
+use anyhow::{Context, Result, ensure};
+use axum::{Router, body::Body, http::Request};
 use prometheus_client::registry::Registry;
 use skald_blob::{BlobStore, DiagnosingStore};
 use skald_cache::{Cache, MemoryCache, MemoryConfig};
@@ -31,6 +31,7 @@ use skald_server::{Dialer, Workers};
 use skald_wire::api::SchedulerApi;
 use tokio::{runtime::Handle, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
+use tower::ServiceExt;
 
 use crate::{
     alerting::Alerting,
@@ -64,6 +65,18 @@ impl Started {
         let _process = self.server.process.enter();
         self.ingester.as_ref().is_none_or(|ingester| ingester.readiness().is_ok())
             && self.monitor.as_ref().is_none_or(|monitor| monitor.ready().is_ok())
+    }
+
+    /// Takes an ingester out of the ring for good, as a scale-down does.
+    pub(crate) fn leave(&self) -> JoinHandle<Result<()>> {
+        let ingester = self.ingester.clone();
+        self.server.process.spawn(async move {
+            let ingester = ingester.context("an ingester")?;
+            let prepare = Request::post("/ingester/prepare_shutdown").body(Body::empty())?;
+            ensure!(ingester.router().oneshot(prepare).await?.status().is_success());
+            ingester.shutdown().await;
+            Ok(())
+        })
     }
 
     /// Does what SIGTERM does.
@@ -354,6 +367,7 @@ impl Start {
             join_wait: Duration::ZERO,
             // As in the chart.
             unregister_on_shutdown: ring != INGESTER_RING,
+            zone: if self.environment.ring.zone_awareness { self.role.ring_zone() } else { "" }.to_owned(),
             ..LifecyclerConfig::new(ring, &self.role.id(), &self.role.address())
         }
     }

@@ -57,6 +57,8 @@ pub(crate) struct Scenario {
     pub(crate) peers: usize,
     /// With more than one, each has a process of every role, and all run the health model.
     pub(crate) zones: usize,
+    /// Whether replicas go to distinct zones of ingesters. These share one network.
+    pub(crate) is_zone_aware: bool,
     /// How many of [`RULES`] apply.
     pub(crate) rules: usize,
     /// Whether [`MISTAKEN_RULE`] applies to the processes that start.
@@ -119,6 +121,7 @@ impl Scenario {
             replication_factor: if rng.random_ratio(1, 5) { 1 } else { 3 },
             peers: 2,
             zones: 1,
+            is_zone_aware: false,
             has_mistaken_rule: false,
             history_age: None,
             rules: rng.random_range(0..=RULES.len()),

@@ -13,7 +13,7 @@ use crate::{
     variant::Variant,
 };
 
-const INGESTERS: usize = 4;
+/// Steps for every four ingesters.
 const STEPS: u64 = 1_500;
 const READS_MAX: usize = 4;
 
@@ -56,13 +56,13 @@ struct History {
     answers: u64,
 }
 
-/// Returns the number of reads that were answered, or the first violation.
-pub(crate) fn run(seed: u64, variant: Variant) -> Result<u64, String> {
+/// Runs a history of `count` ingesters. Returns the number of reads that were answered, or the first violation.
+pub(crate) fn run(seed: u64, variant: Variant, count: usize) -> Result<u64, String> {
     let mut history = History {
         variant,
         random: StdRng::seed_from_u64(seed),
         now_ms: 0,
-        ingesters: (0..INGESTERS).map(|number| Ingester::new(replica(number), variant)).collect(),
+        ingesters: (0..count).map(|number| Ingester::new(replica(number), variant)).collect(),
         bucket: Bucket::default(),
         messages: Vec::new(),
         ring: [0, 1, 2].map(replica),
@@ -72,7 +72,7 @@ pub(crate) fn run(seed: u64, variant: Variant) -> Result<u64, String> {
         reads: Vec::new(),
         answers: 0,
     };
-    for now_ms in 0..STEPS {
+    for now_ms in 0..STEPS * count as u64 / 4 {
         history.now_ms = now_ms;
         history.step()?;
     }
@@ -86,7 +86,7 @@ fn replica(number: usize) -> ReplicaId {
 
 impl History {
     fn step(&mut self) -> Result<(), String> {
-        let number = self.random.random_range(0..INGESTERS);
+        let number = self.random.random_range(0..self.ingesters.len());
         let is_faulty = self.random.random_bool(0.1);
         match self.random.random_range(0..200) {
             0..10 => self.push(is_faulty),
@@ -107,11 +107,12 @@ impl History {
     }
 
     fn shuffled(&mut self) -> Vec<usize> {
-        let mut numbers = Vec::from_iter(0..INGESTERS);
+        let mut numbers = Vec::from_iter(0..self.ingesters.len());
         numbers.shuffle(&mut self.random);
         numbers
     }
 
+    /// Any three ingesters may be next, so this covers every placement, every change of the ring, and every replacement.
     fn change_ring(&mut self) {
         let order = self.shuffled();
         self.ring = std::array::from_fn(|place| replica(order[place]));
@@ -220,7 +221,7 @@ impl History {
         for ingester in self.ingesters.iter_mut().filter(|ingester| !ingester.is_up) {
             ingester.restart(self.now_ms);
         }
-        for number in (0..INGESTERS).cycle().take(INGESTERS * CALM_ROUNDS) {
+        for number in (0..self.ingesters.len()).cycle().take(self.ingesters.len() * CALM_ROUNDS) {
             self.ingesters[number].tracker.urge(self.now_ms);
             self.ask_owners(number, false);
             while !self.messages.is_empty() {

@@ -26,19 +26,24 @@ const CAUGHT_MIN: usize = 3;
 
 #[test]
 fn every_answer_has_each_acknowledged_line_once() {
-    let seeds = skald_effort::seeds(HISTORIES);
-    let histories = seeds.end - seeds.start;
-    let mut answers = 0;
-    for seed in seeds {
-        answers += history::run(seed, Variant::Protocol).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+    for (ingesters, histories) in [(4, HISTORIES), (9, HISTORIES / 3)] {
+        let seeds = skald_effort::seeds(histories);
+        let histories = seeds.end - seeds.start;
+        let mut answers = 0;
+        for seed in seeds {
+            let answered = history::run(seed, Variant::Protocol, ingesters);
+            answers += answered.unwrap_or_else(|error| panic!("seed {seed} with {ingesters} ingesters: {error}"));
+        }
+        assert!(answers > histories * 10, "only {answers} reads of {ingesters} ingesters were answered");
     }
-    assert!(answers > histories * 10, "only {answers} reads were answered");
 }
 
 #[test]
 fn broken_variants_are_caught() {
     let unnoticed = Variant::BROKEN.into_iter().filter(|variant| {
-        !is_caught(variant, &recorded_seeds(*variant), BROKEN_HISTORIES, |seed| history::run(seed, *variant).is_err())
+        !is_caught(variant, &recorded_seeds(*variant), BROKEN_HISTORIES, |seed| {
+            history::run(seed, *variant, 4).is_err()
+        })
     });
     assert_eq!(Vec::from_iter(unnoticed), []);
 }

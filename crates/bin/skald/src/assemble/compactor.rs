@@ -21,6 +21,10 @@ const FOLD_AFTER_INTERVALS: u32 = 5;
 /// Margin on top of the memtable's flush age, for the upload, retries and a slow bucket.
 const SETTLE_MARGIN: Duration = Duration::from_secs(3600);
 
+/// The catalog may take one part in this many of the memory. Beside a distributor it takes less, so that pushes go on.
+const CATALOG_PART: u64 = 2;
+const SHARED_CATALOG_PART: u64 = 3;
+
 pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let shared = Arc::clone(&process.shared);
     // The bucket is checked first, so that a compactor that cannot use it never gets a share.
@@ -31,6 +35,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let interval = settings.compaction_interval.0;
     let policy = FoldPolicy { fold_age: interval * FOLD_AFTER_INTERVALS, ..FoldPolicy::default() };
     let limits = shared.limits.clone();
+    let takes_pushes = process.distributor.is_some();
     let (announcing, marking) = (shared.gossip.clone(), shared.gossip.clone());
     let parts = CompactorParts {
         config: CompactorConfig {
@@ -45,6 +50,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             disk_percent: settings.retention_disk_percent,
             refusal_percent: (shared.config.ingester.wal.disk_full_threshold * 100.0).round() as u32,
             has_frames: shared.config.distributor.send_frames,
+            catalog_bytes_max: shared.memory.limit() / if takes_pushes { SHARED_CATALOG_PART } else { CATALOG_PART },
             cores: cores(process),
             ..CompactorConfig::default()
         },
@@ -67,7 +73,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         shutdown: CancellationToken::new(),
     };
     let compactor = process.metrics.register(|registry| Compactor::start(parts, registry));
-    if process.distributor.is_some() {
+    if takes_pushes {
         // Cannot fail: only this role sets it, and each role is added once.
         let _ = process.trusted_time.set(compactor.trusted_time().await);
     }

@@ -81,9 +81,10 @@ fn a_join_takes_only_what_the_newcomer_owns_and_a_departure_gives_only_that() {
         let share = moved as f64 / f64::from(KEYS) * (count + 1) as f64;
         assert!((0.85..1.15).contains(&share), "{count}: moved {share} of the newcomer's share");
     }
-    // Of replica sets, each loses at most one member and keeps the others.
+    // Of replica sets, each keeps its owner unless the newcomer takes that place.
     let (before, after) = (first_owner(&active(&names(10)), 3), first_owner(&active(&names(11)), 3));
-    for (before, after) in before.iter().zip(&after) {
+    for (before, after) in before.iter().zip(&after).filter(|(_, after)| after[0] != "ingester-10") {
+        assert_eq!(before[0], after[0]);
         assert!(before.iter().filter(|id| !after.contains(id)).count() <= 1, "{before:?} {after:?}");
     }
 }
@@ -122,7 +123,7 @@ fn fates(letters: &str) -> Rings {
 }
 
 #[test]
-fn writes_go_to_active_healthy_members_and_never_beyond_the_set() {
+fn writes_go_to_active_healthy_members() {
     let too_few = |found, text: &str| Err(format!("at least 2 live replicas required, could only find {found}{text}"));
     let cases = [
         ("AAA", Ok(3)),

@@ -23,7 +23,7 @@ const COMMITS_MAX: usize = 20;
 /// Access to the delete requests in the catalog.
 pub(crate) struct RequestStore {
     catalog: Catalog,
-    cursor: Mutex<RootCursor>,
+    cursor: Arc<Mutex<RootCursor>>,
     ledger: Mutex<DeleteLedger>,
     time: TrustedClock,
     ids: RandomIds,
@@ -33,12 +33,12 @@ pub(crate) struct RequestStore {
 impl RequestStore {
     pub(crate) fn new(
         catalog: Catalog,
-        cursor: RootCursor,
+        cursor: Arc<Mutex<RootCursor>>,
         time: TrustedClock,
         ids: RandomIds,
         notifier: Notifier,
     ) -> Self {
-        Self { catalog, cursor: Mutex::new(cursor), ledger: Mutex::default(), time, ids, notifier }
+        Self { catalog, cursor, ledger: Mutex::default(), time, ids, notifier }
     }
 
     /// The bucket's time.

@@ -11,7 +11,9 @@ use skald_blob::Operation;
 use skald_catalog::{Entry, keys};
 use skald_limits::{ChunkEncoding, Period, StreamRetention};
 use skald_model::{Labels, Rows, RowsBuilder, SegmentFormat, Timestamp, Writer};
-use skald_segment::{Codec, Directory, Located, SectionEntry, SectionIndex, WriterOptions, sort_rows, verify};
+use skald_segment::{
+    Codec, Directory, Located, SectionEntry, SectionIndex, SectionKey, WriterOptions, sort_rows, verify,
+};
 use tower::ServiceExt;
 
 use super::{

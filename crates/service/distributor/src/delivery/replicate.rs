@@ -9,28 +9,32 @@
 //! Nothing is rolled back if the client disconnects. The push may be stored without an acknowledgement, and the rows of
 //! its retry are then duplicates.
 //!
-//! `plan` places the batches and chooses their owners, avoiding those in `failures`. `request` makes frames of them.
+//! `plan` places the batches and chooses their owners, avoiding those in `failures`. `request` makes frames of them,
+//! and `quorums` counts the responses.
 
 mod failures;
 mod plan;
+mod quorums;
 mod request;
 mod stragglers;
 
-use std::{collections::HashSet, pin::pin, sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use skald_model::{BatchId, TenantId};
 use skald_replica::ReplicaId;
-use skald_ring::{Progress, QuorumTracker, RingError, RingView};
+use skald_ring::RingView;
 use skald_wire::{
     RpcError,
     api::{ClientFactory, IngesterApi},
     pb,
 };
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::{admission::PlacedBatch, report::Metrics};
 use failures::Failures;
 use plan::{Assignment, Plan};
+use quorums::Quorums;
+pub(super) use quorums::{Outcome, RejectedStreams, ReplicateError};
 use request::{Content, Request};
 use stragglers::Stragglers;
 
@@ -45,29 +49,6 @@ const RESERVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// each fail a much larger part at every retry.
 const PART_BYTES: usize = 16 << 20;
 
-/// The streams that ingesters have rejected, with the status, reason and text of the first.
-#[derive(Debug)]
-pub(crate) struct RejectedStreams {
-    pub(crate) first: pb::RejectedStream,
-    /// The hashes of their labels.
-    pub(crate) hashes: HashSet<u64>,
-    pub(crate) lines: u64,
-    pub(crate) bytes: u64,
-    /// Whether one of them also had a failed request, without which it might have reached its quorum.
-    pub(crate) has_failure: bool,
-}
-
-/// Reason why the outcome of a push is unknown.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum ReplicateError {
-    /// The ring has too few replicas.
-    Ring(RingError),
-    /// A stream lost its quorum.
-    Quorum(String),
-    /// Too many bytes are already in flight.
-    Busy,
-}
-
 /// Sends pushes to ingesters.
 pub(crate) struct Replicator {
     clients: ClientFactory<dyn IngesterApi>,
@@ -78,6 +59,22 @@ pub(crate) struct Replicator {
     budget: Arc<Semaphore>,
     stragglers: Arc<Stragglers>,
     metrics: Arc<Metrics>,
+}
+
+/// A push, or a part of a large one, on its way to the ingesters.
+pub(super) struct Push {
+    number: u64,
+    batches: Vec<PlacedBatch>,
+    outcome: oneshot::Sender<Outcome>,
+}
+
+impl Push {
+    /// Returns the push of `batches`, which must not be empty, and its outcome.
+    pub(super) fn new(number: u64, batches: Vec<PlacedBatch>) -> (Self, impl Future<Output = Outcome>) {
+        let (outcome, receiver) = oneshot::channel();
+        let ended = || Err(ReplicateError::Quorum("ingester calls ended early".into()));
+        (Self { number, batches, outcome }, async move { receiver.await.unwrap_or_else(|_| ended()) })
+    }
 }
 
 /// Response of one ingester.
@@ -116,30 +113,37 @@ impl Replicator {
         tenant: &TenantId,
         mut number: u64,
         mut batches: Vec<PlacedBatch>,
-    ) -> Result<Option<RejectedStreams>, ReplicateError> {
+    ) -> Outcome {
         let mut rejected = None;
         while !batches.is_empty() {
             let rest = batches.split_off(part_len(&batches));
-            for stream in self.replicate_part(view, tenant, number, batches).await? {
-                // A push owns one number for each row, so each part has an id of its own.
-                number += stream.lines;
-                stream.add_if_rejected(&mut rejected);
+            let lines: usize = batches.iter().map(|placed| placed.batch.len()).sum();
+            let (push, outcome) = Push::new(number, batches);
+            self.replicate_together(view, tenant, vec![push]).await;
+            if let Some(more) = outcome.await? {
+                RejectedStreams::add(&mut rejected, more);
             }
+            // A push owns one number for each row, so each part has an id of its own.
+            number += lines as u64;
             batches = rest;
         }
         Ok(rejected)
     }
 
-    async fn replicate_part(
-        &self,
-        view: &RingView,
-        tenant: &TenantId,
-        number: u64,
-        batches: Vec<PlacedBatch>,
-    ) -> Result<Vec<Stream>, ReplicateError> {
-        let plan = Plan::new(view, &batches, &self.failures.failing()).map_err(ReplicateError::Ring)?;
-        let mut streams: Vec<Stream> =
-            batches.iter().zip(&plan.trackers).map(|(b, &tracker)| Stream::new(b, tracker)).collect();
+    /// Stores `pushes` with one request for each ingester, and gives each push its own outcome.
+    pub(super) async fn replicate_together(&self, view: &RingView, tenant: &TenantId, pushes: Vec<Push>) {
+        let Some(number) = pushes.first().map(|push| push.number) else { return };
+        let (mut plan, mut quorums, mut batches) = (Plan::default(), Quorums::default(), Vec::new());
+        let suspects = self.failures.suspects();
+        for push in pushes {
+            match plan.add_push(view, &push.batches, &suspects) {
+                Ok(()) => {
+                    quorums.add(&plan, &push.batches, push.outcome);
+                    batches.extend(push.batches);
+                }
+                Err(error) => _ = push.outcome.send(Err(ReplicateError::Ring(error))),
+            }
+        }
         let id = BatchId { distributor: self.distributor.clone(), number };
         // Without standbys, compression would only cost time.
         let contents = if view.config().replication_factor > 1 && self.send_frames {
@@ -152,17 +156,17 @@ impl Replicator {
         let (responses, mut receiver) = mpsc::channel(contents.len().max(1));
         for (index, content) in contents.into_iter().enumerate() {
             let request = Request { tenant: tenant.clone(), id: id.clone(), content };
-            let permit = self.reserve(&request).await?;
-            self.send(index, &plan.assignments[index], request, permit, responses.clone());
+            match self.reserve(&request).await {
+                Ok(permit) => self.send(index, &plan.assignments[index], request, permit, responses.clone()),
+                Err(error) => return quorums.fail(&error),
+            }
         }
         drop(responses);
-        let mut pending = streams.len();
-        while pending > 0 {
-            let response =
-                receiver.recv().await.ok_or_else(|| ReplicateError::Quorum("ingester calls ended early".into()))?;
-            pending -= count_response(&plan, response, &mut streams)?;
+        while !quorums.are_decided()
+            && let Some(Response { assignment, outcome }) = receiver.recv().await
+        {
+            quorums.count(&plan, &plan.assignments[assignment], &outcome);
         }
-        Ok(streams)
     }
 
     async fn reserve(&self, request: &Request) -> Result<OwnedSemaphorePermit, ReplicateError> {
@@ -230,78 +234,6 @@ fn part_len(batches: &[PlacedBatch]) -> usize {
         bytes >= PART_BYTES
     });
     last.map_or(batches.len(), |last| last + 1)
-}
-
-/// Quorum state and size of one stream, and the error to report if it fails.
-struct Stream {
-    tracker: QuorumTracker,
-    lines: u64,
-    bytes: u64,
-    hash: u64,
-    has_failure: bool,
-    rejection: Option<pb::RejectedStream>,
-}
-
-impl Stream {
-    fn new(PlacedBatch { batch, .. }: &PlacedBatch, tracker: QuorumTracker) -> Self {
-        Self {
-            tracker,
-            lines: batch.len() as u64,
-            bytes: batch.raw_bytes() as u64,
-            hash: batch.labels().hash64(),
-            has_failure: false,
-            rejection: None,
-        }
-    }
-
-    fn add_if_rejected(self, rejected: &mut Option<RejectedStreams>) {
-        let (Progress::Lost, Some(first)) = (self.tracker.progress(), self.rejection) else { return };
-        let all = rejected.get_or_insert_with(|| RejectedStreams {
-            first,
-            hashes: HashSet::new(),
-            lines: 0,
-            bytes: 0,
-            has_failure: false,
-        });
-        all.hashes.insert(self.hash);
-        all.has_failure |= self.has_failure;
-        all.lines += self.lines;
-        all.bytes += self.bytes;
-    }
-}
-
-/// Counts one ingester's response. Returns the number of streams whose outcome it has decided.
-fn count_response(plan: &Plan, response: Response, streams: &mut [Stream]) -> Result<usize, ReplicateError> {
-    let assignment = &plan.assignments[response.assignment];
-    let outcome = response.outcome;
-    let mut decided = 0;
-    let rejections = match &outcome {
-        Ok(outcome) => &outcome.refused[..],
-        Err(_) => &[],
-    };
-    let mut rejections = rejections.iter().peekable();
-    for (position, index) in plan.batches_of(assignment).enumerate() {
-        let stream = &mut streams[index];
-        let was_pending = stream.tracker.progress() == Progress::Pending;
-        let rejection = rejections.next_if(|rejection| rejection.batch as usize == position);
-        let progress = match (&outcome, rejection) {
-            (Ok(_), None) => stream.tracker.success(),
-            (Ok(_), Some(rejection)) => {
-                stream.rejection = Some(rejection.clone());
-                stream.tracker.failure()
-            }
-            (Err(error), _) => match stream.tracker.failure() {
-                // A rejection is more informative than a failed request, and a retry would hit it again.
-                Progress::Lost if stream.rejection.is_none() => {
-                    return Err(ReplicateError::Quorum(format!("ingester {}: {error}", assignment.instance.addr)));
-                }
-                progress => progress,
-            },
-        };
-        stream.has_failure |= was_pending && outcome.is_err();
-        decided += usize::from(was_pending && progress != Progress::Pending);
-    }
-    Ok(decided)
 }
 
 #[cfg(test)]

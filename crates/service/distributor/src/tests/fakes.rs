@@ -114,8 +114,8 @@ impl IngesterApi for Fake {
     }
 }
 
-/// Creates three ingesters. Returns their clients and the stored requests.
-pub(crate) fn ingesters(behaviours: [Behaviour; 3]) -> (ClientFactory<dyn IngesterApi>, Stored) {
+/// Creates ingesters. Returns their clients and the stored requests.
+pub(crate) fn ingesters<const N: usize>(behaviours: [Behaviour; N]) -> (ClientFactory<dyn IngesterApi>, Stored) {
     let stored = Stored::default();
     let fake = |behaviour| Arc::new(Fake { behaviour, stored: Arc::clone(&stored), disk: Default::default() });
     let fakes: BTreeMap<_, _> = behaviours.into_iter().enumerate().map(|(i, b)| (address(i), fake(b))).collect();
@@ -129,6 +129,7 @@ pub(crate) fn ring(count: usize) -> RingView {
         let mut instance = Instance::new(INGESTER_RING, &format!("ingester-{i}"), &address(i));
         instance.state = State::Active;
         instance.registered_ms = 1;
+        instance.protocol = skald_ring::PROTOCOL;
         instance.heartbeat_ms = 1000;
         rings.update(INGESTER_RING, instance, 1000).expect("valid instance");
     }

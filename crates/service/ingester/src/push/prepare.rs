@@ -185,5 +185,6 @@ fn stream_limit(shared: &Shared, tenant: &TenantId) -> usize {
         0 => healthy,
         size => size.max(replicas).min(healthy),
     };
-    local_limit(limits.max_global_streams_per_user, replicas, shard)
+    let placements = shared.moves.placements(shared.clock.now_ns());
+    local_limit(limits.max_global_streams_per_user, replicas * placements, shard)
 }

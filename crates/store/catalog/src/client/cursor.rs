@@ -108,6 +108,7 @@ impl RootCursor {
             let stepped = self.step(first, expected.max(hint)).await?;
             let stepped = stepped.filter(|(newest, _)| self.agrees(hint, newest.as_ref()));
             let (content, confirmed_at) = self.read_newest(stepped).await?;
+            self.catalog.capacity.hold(content.root(), content.memory_bytes())?;
             self.content = content;
             self.confirmed_at = Some(confirmed_at);
             self.hint = hint;

@@ -15,8 +15,8 @@ use super::{
 };
 use crate::keys::Shard;
 
-/// Approximate memory of an entry beyond its encoded size. The total is 300 bytes for a small tenant and 1300 for a
-/// section of a thousand streams, or 50 MB for the 80 000 entries of a hundred days at 1 TB a day.
+/// Approximate memory of an entry beyond its encoded size, before its page is read. With many writers that is too much,
+/// because entries share their names in memory.
 const ENTRY_BYTES: u64 = 200;
 
 /// Approximate memory of the entries of `page`.
@@ -64,6 +64,11 @@ impl Content {
     /// The root.
     pub fn root(&self) -> &Arc<Root> {
         &self.root
+    }
+
+    /// Approximate memory of the pages that are not left out.
+    pub fn memory_bytes(&self) -> u64 {
+        self.pages.iter().flatten().map(|table| table.memory_bytes()).sum()
     }
 
     /// Page `i` of the root.

@@ -6,7 +6,7 @@
 use std::{collections::HashMap, sync::Arc};
 
 use skald_model::{
-    TenantId, Timestamp, WINDOW_NS,
+    TenantId, Timestamp, WINDOW_NS, WriterLists,
     varint::{self, Reader},
 };
 use skald_segment::{SectionEntry, SectionKey};
@@ -147,11 +147,14 @@ pub(crate) fn encode_entries(out: &mut Vec<u8>, entries: &[Entry]) {
 /// Decodes the output of [`encode_entries`]. Returns `None` if it is malformed.
 pub(crate) fn decode_entries(reader: &mut Reader<'_>) -> Option<Vec<Entry>> {
     let objects: Vec<Arc<str>> = (0..reader.count()?).map(|_| reader.str().map(Arc::from)).collect::<Option<_>>()?;
+    // The names of the writers are most of an entry, so they are shared before the next entry is decoded.
+    let mut writers = WriterLists::default();
     (0..reader.count()?)
         .map(|_| {
             let mut record = Reader::new(reader.bytes()?);
             let object = objects.get(record.usize()?)?.clone();
-            let section = SectionEntry::decode(record.bytes()?).ok()?;
+            let mut section = SectionEntry::decode(record.bytes()?).ok()?;
+            writers.share(&mut section.sources);
             let deletes = if record.remaining() == 0 { 0 } else { record.u64()? };
             let keep = match record.remaining() {
                 0 => None,

@@ -4,11 +4,14 @@
 //! page includes the generation that wrote it, so the key of a garbage-collected page is never reused. In memory a page
 //! is an [`EntryTable`].
 
-use std::{collections::HashMap, ops::Range};
+use std::{
+    collections::{HashMap, HashSet},
+    ops::Range,
+};
 
 use bytes::Bytes;
 use skald_model::{
-    TenantId, Timestamp,
+    Labels, TenantId, Timestamp, WriterLists,
     varint::{self, Reader},
 };
 use xxhash_rust::xxh3::xxh3_128;
@@ -137,21 +140,43 @@ pub struct EntryTable {
     by_tenant: HashMap<TenantId, Vec<u32>>,
     /// The generation that wrote the page, if the table was read from one.
     generation: u64,
+    memory_bytes: u64,
 }
 
+/// Approximate memory of an entry's key of its object, its place in the index, and the headers of its allocations.
+const ENTRY_EXTRA_BYTES: usize = 96;
+/// Approximate memory of a label set apart from its text, and of a tenant in the index.
+const LABELS_BYTES: usize = 144;
+const TENANT_BYTES: usize = 144;
+
 impl EntryTable {
-    /// Indexes `entries`, which are in the order of their keys.
-    pub fn new(entries: Vec<Entry>) -> Self {
+    /// Indexes `entries`, which are in the order of their keys. Equal tenants, writers and labels are kept once.
+    pub fn new(mut entries: Vec<Entry>) -> Self {
+        entries.shrink_to_fit();
         let mut by_tenant: HashMap<TenantId, Vec<u32>> = HashMap::new();
-        for (i, entry) in entries.iter().enumerate() {
-            match by_tenant.get_mut(entry.tenant()) {
-                Some(list) => list.push(i as u32),
-                None => {
-                    by_tenant.insert(entry.tenant().clone(), vec![i as u32]);
+        let (mut writers, mut streams) = (WriterLists::default(), HashSet::<Labels>::new());
+        let mut bytes = entries.len() * (size_of::<Entry>() + ENTRY_EXTRA_BYTES);
+        for (number, Entry { section, .. }) in (0..).zip(&mut entries) {
+            let tenant = by_tenant.entry(section.key.tenant.clone());
+            section.key.tenant = tenant.key().clone();
+            tenant.or_default().push(number);
+            bytes += writers.share(&mut section.sources) + section.labels.as_bytes().len();
+            for labels in [&mut section.first, &mut section.last] {
+                if let Some(known) = streams.get(labels) {
+                    *labels = known.clone();
+                } else {
+                    bytes += LABELS_BYTES + labels.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
+                    streams.insert(labels.clone());
                 }
             }
         }
-        Self { entries, by_tenant, generation: 0 }
+        bytes += by_tenant.len() * TENANT_BYTES;
+        Self { entries, by_tenant, generation: 0, memory_bytes: bytes as u64 }
+    }
+
+    /// Approximate memory of the table.
+    pub fn memory_bytes(&self) -> u64 {
+        self.memory_bytes
     }
 
     /// The bytes of `page`, from which the table was read. `None` if they had fields of a newer release.

@@ -1,7 +1,8 @@
 //! Tracks the ingesters whose calls are failing, which the ring shows only after a heartbeat timeout, or never.
 //!
 //! Such an ingester still gets its frames, but as a standby. A change of owner spreads a stream over two memtables, so
-//! neither one failure nor one success causes it.
+//! neither one failure nor one success causes it. A stream that would lack its quorum has nothing to lose, so one failure
+//! is enough to replace an ingester there.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -41,10 +42,21 @@ impl Failures {
         }
     }
 
-    /// The ingesters that should own no frames.
-    pub(super) fn failing(&self) -> Vec<ReplicaId> {
-        self.0.lock().iter().filter(|(_, entry)| entry.count >= FAILURES_MIN).map(|(&ingester, _)| ingester).collect()
+    /// The ingesters with recent failures.
+    pub(super) fn suspects(&self) -> Suspects {
+        let entries = self.0.lock();
+        let failing = entries.iter().filter(|(_, entry)| entry.count >= FAILURES_MIN);
+        Suspects { failing: failing.map(|(&ingester, _)| ingester).collect(), all: entries.keys().copied().collect() }
     }
+}
+
+/// A snapshot of [`Failures`].
+#[derive(Default)]
+pub(super) struct Suspects {
+    /// The ingesters that should own no frames.
+    pub(super) failing: Vec<ReplicaId>,
+    /// These, and the ingesters whose last call has failed.
+    pub(super) all: Vec<ReplicaId>,
 }
 
 #[cfg(test)]
@@ -67,7 +79,7 @@ mod tests {
                 failures.record(ReplicaId(1), error.as_ref());
                 tokio::time::advance(Duration::from_secs(1)).await;
             }
-            assert_eq!(failures.failing().contains(&ReplicaId(1)), is_failing, "{calls}");
+            assert_eq!(failures.suspects().failing.contains(&ReplicaId(1)), is_failing, "{calls}");
         }
     }
 }

@@ -1,26 +1,29 @@
-//! Groups the batches of a push by their replicas, and the groups by ingester. No I/O.
+//! Groups the batches of one or more pushes by their replicas, and the groups by ingester. No I/O.
 
 use std::{collections::HashMap, sync::Arc};
 
 use skald_replica::ReplicaId;
 use skald_ring::{Instance, QuorumTracker, RingError, RingView};
 
+use super::failures::Suspects;
 use crate::admission::PlacedBatch;
 
-/// Who gets which batches of a push.
+/// Who gets which batches.
 #[derive(Default)]
 pub(super) struct Plan {
     pub(super) groups: Vec<Group>,
     pub(super) assignments: Vec<Assignment>,
     /// One for each batch.
     pub(super) trackers: Vec<QuorumTracker>,
+    /// The position of each group, by its owner and its sorted standbys.
+    group_numbers: HashMap<Vec<ReplicaId>, usize>,
 }
 
 /// Batches with the same owner and the same standbys: the content of one frame.
 pub(super) struct Group {
     /// The owner, then the standbys.
     pub(super) replicas: Vec<ReplicaId>,
-    /// Indexes into the push's batches.
+    /// Indexes into the batches of all pushes.
     pub(super) batches: Vec<usize>,
 }
 
@@ -32,29 +35,37 @@ pub(super) struct Assignment {
 }
 
 impl Plan {
-    /// Places `batches` in `view`. The owner of each is its best-placed replica that is not `failing`.
-    pub(super) fn new(view: &RingView, batches: &[PlacedBatch], failing: &[ReplicaId]) -> Result<Self, RingError> {
-        let mut plan = Self::default();
-        let mut groups: HashMap<Vec<ReplicaId>, usize> = HashMap::new();
+    /// Places the `batches` of one more push in `view`. The owner of each is its first replica that is not failing.
+    ///
+    /// # Errors
+    /// If a batch has too few replicas. The plan is then unchanged.
+    pub(super) fn add_push(
+        &mut self,
+        view: &RingView,
+        batches: &[PlacedBatch],
+        suspects: &Suspects,
+    ) -> Result<(), RingError> {
+        let fails = |it: &Instance| !suspects.all.is_empty() && suspects.all.contains(&ReplicaId::of(&it.id));
+        let sets = batches.iter().map(|placed| view.replicas_despite(placed.token, fails));
         let mut replicas: Vec<ReplicaId> = Vec::new();
         let mut key: Vec<ReplicaId> = Vec::new();
-        for (index, placed) in batches.iter().enumerate() {
-            let set = view.replicas_for_write(placed.token)?;
-            plan.trackers.push(set.tracker());
+        for set in sets.collect::<Result<Vec<_>, _>>()? {
+            let index = self.trackers.len();
+            self.trackers.push(set.tracker());
             replicas.clear();
             replicas.extend(set.targets.iter().map(|instance| ReplicaId::of(&instance.id)));
-            replicas.sort_by_key(|replica| failing.contains(replica));
+            replicas.sort_by_key(|replica| suspects.failing.contains(replica));
             // Ignoring the order of the standbys makes fewer and larger frames, which compress better.
             key.clone_from(&replicas);
             key[1..].sort_unstable();
-            if let Some(&group) = groups.get(&key) {
-                plan.groups[group].batches.push(index);
+            if let Some(&group) = self.group_numbers.get(&key) {
+                self.groups[group].batches.push(index);
             } else {
-                groups.insert(key.clone(), plan.groups.len());
-                plan.add(Group { replicas: replicas.clone(), batches: vec![index] }, &set.targets);
+                self.group_numbers.insert(key.clone(), self.groups.len());
+                self.add(Group { replicas: replicas.clone(), batches: vec![index] }, &set.targets);
             }
         }
-        Ok(plan)
+        Ok(())
     }
 
     /// The indexes of the batches of `assignment`, in the order in which its ingester gets them.

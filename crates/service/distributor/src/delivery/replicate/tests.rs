@@ -4,7 +4,9 @@ use bytes::Bytes;
 use prometheus_client::registry::Registry;
 use skald_model::{Labels, StreamBatchBuilder, Timestamp};
 
-use super::*;
+use skald_ring::RingError;
+
+use super::{failures::Suspects, *};
 use crate::tests::fakes::{Behaviour, ingesters, ring};
 
 fn batch(app: &str) -> PlacedBatch {
@@ -84,8 +86,9 @@ fn replicas_get_the_same_bytes() {
 #[test]
 fn an_empty_ring_is_an_error() {
     let batches = [batch("a")];
-    assert!(matches!(Plan::new(&ring(0), &batches, &[]), Err(RingError::Empty)));
-    let error = Plan::new(&ring(1), &batches, &[]).err().expect("too few");
+    let place = |ingesters| Plan::default().add_push(&ring(ingesters), &batches, &Suspects::default());
+    assert_eq!(place(0), Err(RingError::Empty));
+    let error = place(1).expect_err("too few");
     assert!(matches!(error, RingError::TooFewReplicas { required: 2, found: 1, .. }));
 }
 
@@ -94,9 +97,12 @@ async fn each_replica_gets_a_batch_in_a_frame_that_names_its_first_working_repli
     let batches: Vec<_> = (0..400).map(|app| batch(&app.to_string())).collect();
     let tenant = TenantId::new("t").unwrap();
     let id = BatchId { distributor: "d".into(), number: 1 };
-    for (ingesters, failing, frames) in [(3, "", 3), (3, "ingester-1", 2), (4, "", 12), (4, "ingester-0", 9)] {
+    for (ingesters, failing, frames) in
+        [(3, "", 3), (3, "ingester-1", 2), (4, "", 4), (4, "ingester-0", 5), (24, "", 24)]
+    {
         let view = ring(ingesters);
-        let plan = Plan::new(&view, &batches, &[ReplicaId::of(failing)]).unwrap();
+        let (mut plan, suspects) = (Plan::default(), vec![ReplicaId::of(failing)]);
+        plan.add_push(&view, &batches, &Suspects { failing: suspects.clone(), all: suspects }).unwrap();
         assert_eq!(plan.groups.len(), frames);
         let mut copies = vec![0; batches.len()];
         for (assignment, content) in plan.assignments.iter().zip(Content::frames(&plan, &batches, &tenant, &id).await) {

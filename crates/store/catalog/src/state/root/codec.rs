@@ -24,6 +24,13 @@ const ENVELOPE: Envelope = Envelope { kind: "catalog root", magic: b"SKALDROO", 
 const OPTIONAL_TAGS: u64 = 64;
 
 impl Root {
+    /// The approximate size of the references to pages, which is the only part of a root that grows with the catalog.
+    pub fn page_list_bytes(&self) -> u64 {
+        let mut last = Vec::new();
+        self.pages.last().inspect(|page| page.encode(&mut last));
+        (last.len() * self.pages.len()) as u64
+    }
+
     /// Encodes the root object.
     pub fn encode(&self) -> Bytes {
         let sealed = ENVELOPE.seal(|out| {

@@ -1,0 +1,101 @@
+//! Few replica sets, their balance, and the replacement of missing members.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{active, member, names, view, zoned};
+use crate::{DISTRIBUTOR_RING, Instance, RingConfig, RingView, Rings, State};
+
+const KEYS: u32 = 12_000;
+
+fn ids(view: &RingView, key: u32) -> Vec<String> {
+    view.replicas_for_write(key).unwrap().targets.iter().map(|target| target.id.clone()).collect()
+}
+
+fn sets(view: &RingView) -> BTreeSet<BTreeSet<String>> {
+    (0..KEYS).map(|key| ids(view, key).into_iter().collect()).collect()
+}
+
+/// A ring whose zones have these sizes.
+fn zones(sizes: &[usize]) -> Rings {
+    let of_zone = |(zone, &size)| (0..size).map(move |number| (format!("{zone}-{number}"), zone));
+    active(&Vec::from_iter(["a", "b", "c", "d"].into_iter().zip(sizes).flat_map(of_zone)))
+}
+
+#[test]
+fn a_ring_has_few_sets_and_the_members_of_a_zone_have_equal_shares() {
+    // sizes of the zones, zone awareness | replica sets
+    let cases: [(&[usize], bool, usize); 8] = [
+        (&[8, 8, 8], true, 8),
+        (&[12, 12, 12], true, 12),
+        (&[9, 8, 8], true, 16),
+        (&[9, 9, 8], true, 24),
+        (&[5, 2, 1], true, 8),
+        (&[3, 3, 3, 3], true, 12),
+        (&[24], false, 24),
+        (&[2, 1, 1], false, 4),
+    ];
+    for (sizes, is_aware, expect) in cases {
+        let view = view(&zones(sizes), 3, is_aware);
+        assert_eq!(sets(&view).len(), expect, "{sizes:?}");
+        let mut counts: BTreeMap<&str, BTreeMap<String, u32>> = BTreeMap::new();
+        for id in (0..KEYS).flat_map(|key| ids(&view, key)) {
+            let zone = ["a", "b", "c", "d"].into_iter().find(|zone| is_aware && id.starts_with(zone));
+            *counts.entry(zone.unwrap_or_default()).or_default().entry(id).or_default() += 1;
+        }
+        assert_eq!(counts.values().map(BTreeMap::len).sum::<usize>(), sizes.iter().sum());
+        for counts in counts.values() {
+            let (least, most) = (counts.values().min().unwrap(), counts.values().max().unwrap());
+            assert!(most * 100 <= least * 120, "{sizes:?}: {counts:?}");
+        }
+    }
+}
+
+#[test]
+fn standbys_change_only_when_no_older_process_runs_and_owners_never() {
+    let new = active(&zoned(12));
+    let with_old = |ring, seen_ms| {
+        let mut rings = new.clone();
+        let old = Instance { protocol: 2, registered_ms: 0, state: State::Pending, ..member("old", "a") };
+        rings.update(ring, old, seen_ms).unwrap();
+        let config = RingConfig { zone_awareness: true, ..RingConfig::default() };
+        RingView::new(&rings, "r", 61_000, &config)
+    };
+    let new = view(&new, 3, true);
+    for (ring, seen_ms, is_new) in [("r", 1, false), (DISTRIBUTOR_RING, 1000, false), (DISTRIBUTOR_RING, 1, true)] {
+        let mixed = with_old(ring, seen_ms);
+        assert_eq!(sets(&mixed).len(), if is_new { 4 } else { 64 }, "{ring} {seen_ms}");
+        assert_eq!(mixed.placement_version() == new.placement_version(), is_new);
+        assert!((0..KEYS).all(|key| ids(&mixed, key)[0] == ids(&new, key)[0]));
+    }
+}
+
+#[test]
+fn no_two_failed_members_cost_a_stream_its_quorum() {
+    for (members, is_aware, shard) in [(zoned(24), true, 0), (zoned(24), true, 6), (names(7), false, 0)] {
+        let view = view(&active(&members), 3, is_aware).shuffle_shard("t", shard);
+        let all = Vec::from_iter(view.members().iter().map(|member| member.instance.id.clone()));
+        for (one, other) in all.iter().flat_map(|one| all.iter().map(move |other| (one, other))) {
+            let fails = |instance: &Instance| instance.id == *one || instance.id == *other;
+            for key in 0..40 {
+                let usual = view.replicas_for_write(key).unwrap().targets;
+                let targets = view.replicas_despite(key, fails).unwrap().targets;
+                let working = Vec::from_iter(targets.iter().filter(|target| !fails(target)));
+                assert!(targets.len() == 3 && working.len() >= 2 && working.iter().all(|it| all.contains(&it.id)));
+                let domains = BTreeSet::from_iter(targets.iter().map(|it| if is_aware { &it.zone } else { &it.id }));
+                assert_eq!(domains.len(), 3);
+                assert_eq!(targets == usual, usual.iter().filter(|target| fails(target)).count() < 2);
+                assert_eq!(Some(working[0]), usual.iter().find(|target| !fails(target)), "a survivor owns the stream");
+            }
+        }
+    }
+}
+
+#[test]
+fn nobody_is_replaced_without_replication_or_on_the_smaller_side_of_a_partition() {
+    for (replication_factor, reachable, is_replaced) in [(3, 4, false), (3, 5, true), (1, 8, false)] {
+        let view = view(&active(&names(9)), replication_factor, false);
+        let fails = |instance: &Instance| instance.id >= format!("ingester-{reachable}");
+        let differs = |key| view.replicas_despite(key, fails) != view.replicas_for_write(key);
+        assert_eq!((0..200).any(differs), is_replaced, "{reachable} of 9");
+    }
+}
