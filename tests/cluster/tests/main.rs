@@ -21,6 +21,7 @@ mod links;
 mod membership;
 mod memcached;
 mod memory;
+mod metadata;
 mod memory_sections;
 mod overload;
 mod prefixes;

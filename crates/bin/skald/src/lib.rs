@@ -41,7 +41,7 @@ mod usage;
 use std::{future::Future, path::PathBuf, pin::Pin, process::ExitCode};
 
 use skald_config::{
-    Command, Config, ConfigError, HELP, Loaded, Problem, Program, Role, Target, as_yaml, mask_urls, overrides,
+    Command, Config, ConfigError, HELP, LimitsTable, Loaded, Problem, Program, Role, Target, as_yaml, mask_urls, overrides,
 };
 
 use crate::process::Process;
@@ -145,10 +145,14 @@ fn verify(loaded: &Loaded) -> ExitCode {
         eprintln!("{}", ConfigError::from(vec![Problem::new("storage_config", format!("{error:#}"))]));
         return ExitCode::FAILURE;
     }
-    if let Err(error) = skald_server::verify_auth(&loaded.config.auth) {
-        eprintln!("{}", ConfigError::from(vec![Problem::new("", error)]));
-        return ExitCode::FAILURE;
-    }
+    let users = match skald_server::verify_auth(&loaded.config.auth) {
+        Ok(users) => users,
+        Err(error) => {
+            eprintln!("{}", ConfigError::from(vec![Problem::new("", error)]));
+            return ExitCode::FAILURE;
+        }
+    };
+    let mut limits = LimitsTable::new(loaded.config.limits_config.clone());
     let file = &loaded.config.runtime_config.file;
     if !file.as_os_str().is_empty() {
         let name = file.display().to_string();
@@ -156,7 +160,10 @@ fn verify(loaded: &Loaded) -> ExitCode {
             .map_err(|error| ConfigError::from(vec![Problem::new(&name, error.to_string())]))
             .and_then(|text| overrides::parse(&name, &text, &loaded.config));
         match parsed {
-            Ok((_, warnings)) => warn(&warnings),
+            Ok((table, warnings)) => {
+                limits = table;
+                warn(&warnings);
+            }
             Err(error) => {
                 warn(&error.warnings);
                 eprintln!("{error}");
@@ -164,6 +171,7 @@ fn verify(loaded: &Loaded) -> ExitCode {
             }
         }
     }
+    users.metadata_warnings(&limits).iter().for_each(|warning| eprintln!("warning: {warning}"));
     println!("config is valid");
     ExitCode::SUCCESS
 }

@@ -31,6 +31,15 @@ impl Bound {
         self.0.is_empty()
     }
 
+    /// Returns a warning if the bound of `user` names one of the names of structured `metadata` that act as labels.
+    pub fn metadata_warning(&self, user: &str, metadata: &[String]) -> Option<String> {
+        let name = self.0.iter().map(Matcher::name).find(|name| metadata.iter().any(|other| other == name))?;
+        Some(format!(
+            "the selector of {user:?} names {name}, which demote_labels.metadata takes from structured metadata: an \
+             application that sets this metadata chooses who may read its lines"
+        ))
+    }
+
     /// Returns the intersection of both bounds.
     #[must_use]
     pub fn and(&self, other: &Self) -> Self {

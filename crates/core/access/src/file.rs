@@ -1,11 +1,13 @@
 //! The users of the users file, and the roles that it gives to the users of an identity provider.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{collections::{BTreeSet, HashMap}, sync::Arc};
+
+use skald_limits::{Limits, LimitsTable};
 
 use crate::{
     Digest, Entry, Holder, Identity, PasswordHash, TokenHash, User,
     role::{Origin, Role},
-    selectors::Selectors,
+    selectors::{ANY_TENANT, Selectors},
 };
 
 /// The group that every token is in.
@@ -73,6 +75,24 @@ impl Users {
             Some(_) => Err("the name is there twice".to_owned()),
             None => Ok(()),
         }
+    }
+
+    /// Returns the [warnings](crate::Bound::metadata_warning) about the selectors of users, subjects and groups, sorted.
+    pub fn metadata_warnings(&self, limits: &LimitsTable) -> BTreeSet<String> {
+        let of_users = self.names.iter().flat_map(|(name, (user, _))| user.selectors().map(move |it| (name, it)));
+        let of_roles = self.subjects.iter().chain(&self.groups).flat_map(|(name, role)| {
+            role.selectors.tenants().map(move |tenant| (name, (tenant.as_str(), role.selectors.own(tenant.as_str()))))
+        });
+        let mut warnings = BTreeSet::new();
+        for (name, (tenant, bound)) in of_users.chain(of_roles) {
+            let mut concerned: Vec<&Limits> = Vec::new();
+            concerned.extend(limits.tenants().filter(|(id, _)| [ANY_TENANT, id.as_str()].contains(&tenant)).map(|it| &**it.1));
+            if concerned.is_empty() || tenant == ANY_TENANT {
+                concerned.push(limits.defaults());
+            }
+            warnings.extend(concerned.iter().filter_map(|it| bound.metadata_warning(name, &it.demote_labels.metadata)));
+        }
+        warnings
     }
 
     /// The owner of `token`.

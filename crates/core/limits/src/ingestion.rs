@@ -75,6 +75,9 @@ pub struct DemoteLabels {
     /// Default none. These labels are always [demoted](ingestion.md#demoted-labels): they are stored with each line, so
     /// that their values create no streams.
     pub names: Vec<String>,
+    /// Default none. Structured metadata with these names, such as `pod` or `detected_level`,
+    /// [acts as a demoted label](ingestion.md#structured-metadata-in-grafana) in the lines that are pushed from now on.
+    pub metadata: Vec<String>,
     /// Default `false`. If true, labels beyond `max_label_names_per_series` or `max_label_value_length` are demoted,
     /// and their stream is accepted.
     pub over_limit: bool,
@@ -91,13 +94,15 @@ impl DemoteLabels {
     }
 
     pub(crate) fn problems(&self, enforced: &[String]) -> impl Iterator<Item = String> {
-        self.names.iter().filter_map(move |name| {
+        let names = self.names.iter().map(|name| ("names", name));
+        names.chain(self.metadata.iter().map(|name| ("metadata", name))).filter_map(move |(key, name)| {
+            let is_level = key == "metadata" && name == DETECTED_LEVEL && !enforced.contains(name);
             let problem = match is_label_name(name) {
-                true if Self::is_demotable(name, enforced) => return None,
+                true if is_level || Self::is_demotable(name, enforced) => return None,
                 true => "cannot be demoted: service_name, enforced labels and internal labels always stay labels",
                 false => "is not a valid label name",
             };
-            Some(format!("demote_labels.names: '{name}' {problem}"))
+            Some(format!("demote_labels.{key}: '{name}' {problem}"))
         })
     }
 }

@@ -39,6 +39,10 @@ marks! {
     SummaryCount,
     /// The index of a section has counted rows.
     IndexCount,
+    /// A selector on the demoted level has excluded cells of a histogram.
+    LevelCells,
+    /// A text filter has excluded a page for Grafana's link from a trace.
+    TraceLink,
     /// A scan has dropped a page before it fetched the lines.
     LateScan,
     /// A log query has dropped a page before it fetched the lines.

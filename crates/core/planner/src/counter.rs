@@ -8,8 +8,9 @@ mod slots;
 
 use std::{mem::take, ops::Range, sync::Arc};
 
+use skald_logql::Matcher;
 use skald_logql_engine::RowCounts;
-use skald_model::{Labels, Timestamp};
+use skald_model::{Labels, Timestamp, coverage::Mark};
 use skald_segment::{Grouping, Histogram, Stream, StreamSet, Streams};
 
 use crate::{
@@ -29,6 +30,8 @@ pub struct Counter {
     cells: Option<Cells>,
     /// See [`Need::labels`].
     names: Option<Vec<Arc<str>>>,
+    /// See [`Need::level_matchers`].
+    level_matchers: Vec<Matcher>,
 }
 
 /// Rows that the query cannot tell apart.
@@ -73,7 +76,9 @@ impl Classes {
 /// Divides `slice` into parts with a counter, and parts without one that must be read.
 pub(crate) fn divide(table: &dyn StreamTable, slice: &Slice, need: Need<'_>) -> Vec<(Slice, Option<Counter>)> {
     let streams = table.streams();
-    let mut classes = Classes(need.labels().map(|used| streams.grouping(used.iter().map(|name| &**name))));
+    // The matchers on the level apply only to the streams that have demoted it, so these need classes of their own.
+    let tested = need.level_matchers().next().map(Matcher::name);
+    let mut classes = Classes(need.labels().map(|used| streams.grouping(used.iter().map(|name| &**name).chain(tested))));
     let extent = slice.extent(table);
     let mut steps = Steps::new(need, &slice.times);
     let of_all = steps.fate(extent);
@@ -166,7 +171,8 @@ impl Cells {
 impl Counter {
     fn new(mut units: Vec<Unit>, instants: Vec<Timestamp>, cells: Option<Cells>, need: Need<'_>) -> Self {
         units.sort_by_key(|unit| unit.class);
-        Self { units, instants, cells, names: need.labels().map(<[_]>::to_vec) }
+        let level_matchers = need.level_matchers().cloned().collect();
+        Self { units, instants, cells, names: need.labels().map(<[_]>::to_vec), level_matchers }
     }
 
     /// Builds the labels of the sums of `stream`: only those that the query uses.
@@ -184,7 +190,7 @@ impl Counter {
         let mut used: Vec<usize> = Vec::new();
         let mut runs = self.units.chunk_by(|a, b| a.class == b.class);
         let mut stream = 0;
-        std::iter::from_fn(move || {
+        let sums = std::iter::from_fn(move || {
             while used.is_empty() {
                 let alike = runs.next()?;
                 stream = alike[0].first_stream as usize;
@@ -203,6 +209,12 @@ impl Counter {
             let at = used.pop()?;
             let level = levels.get(at % width).map_or("", |level| &**level);
             Some(Sum { stream, at: self.instants[at / width], level, counts: take(&mut totals[at]) })
+        });
+        sums.filter(move |sum| {
+            let is_selected = self.level_matchers.iter().all(|matcher| matcher.matches_value(sum.level));
+            let is_tested = || streams.get(sum.stream).is_demoted(Histogram::LEVEL_KEY);
+            Mark::LevelCells.hit_if(!is_selected && is_tested());
+            is_selected || !is_tested()
         })
     }
 

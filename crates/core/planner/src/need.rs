@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skald_logql::label_names;
+use skald_logql::{Matcher, label_names};
 use skald_logql_engine::{Counted, RangeNeed};
 use skald_model::{Labels, TimeRange};
 use skald_segment::{Histogram, Stream};
@@ -54,7 +54,8 @@ impl<'a> Need<'a> {
             Self::Sizes { restores, .. } => stream.has_demoted() && restores(&stream.labels()),
             Self::Counts(need) => table.streams().demoted().iter().any(|name| {
                 if stream.is_demoted(name) {
-                    uses(need, name) || need.selector.matchers.iter().any(|m| m.name() == &**name)
+                    let is_counted = &**name == Histogram::LEVEL_KEY && self.by_level();
+                    !is_counted && (uses(need, name) || need.selector.matchers.iter().any(|m| m.name() == &**name))
                 } else if stream.has(name) {
                     // Metadata that collides with a stream label is renamed.
                     uses_metadata(need, &label_names::renamed(name))
@@ -77,7 +78,15 @@ impl<'a> Need<'a> {
     }
 
     pub(crate) fn by_level(self) -> bool {
-        matches!(self, Self::Counts(need) if uses_metadata(need, Histogram::LEVEL_KEY))
+        let Self::Counts(need) = self else { return false };
+        // A query that uses only stream labels, as a volume does, must not get the level of other streams as a label.
+        if uses(need, Histogram::LEVEL_KEY) { need.needs_metadata } else { self.level_matchers().next().is_some() }
+    }
+
+    /// The matchers of the selector on the level. Where the level is a demoted label, they select cells of the histogram.
+    pub(crate) fn level_matchers(self) -> impl Iterator<Item = &'a Matcher> {
+        let matchers = if let Self::Counts(need) = self { &need.selector.matchers[..] } else { &[] };
+        matchers.iter().filter(|matcher| matcher.name() == Histogram::LEVEL_KEY)
     }
 
     /// The labels that tell streams apart, or `None` if all do.

@@ -23,6 +23,6 @@ pub use cost::check_cost;
 pub use deletion::{Covered, Deletion, DeletionError};
 pub use deletions::Deletions;
 pub use held_period::{HeldPeriod, is_short};
-pub use rules::{Keep, Retention, SelectorError};
+pub use rules::{Keep, Retention, SelectorError, selects_by};
 pub use trusted_time::{Reading, TrustedTime};
 pub use visible::{Hiding, Visible};

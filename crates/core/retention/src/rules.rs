@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use skald_limits::Limits;
+use skald_limits::{Limits, StreamRetention};
 use skald_logql::{Matcher, ParseError, demoted, only_values, parse_matchers};
 use skald_model::{Labels, Timestamp};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -116,6 +116,11 @@ impl Rules {
         let matches = |index: &&usize| self.rules[**index].matchers.iter().all(|matcher| matcher.matches(labels));
         indexes.iter().take_while(|index| **index < before).find(matches).copied().unwrap_or(before)
     }
+}
+
+/// Returns whether the selector of `rule` names the label `name`.
+pub fn selects_by(rule: &StreamRetention, name: &str) -> bool {
+    skald_logql::parse_matchers(&rule.selector).is_ok_and(|matchers| matchers.iter().any(|it| it.name() == name))
 }
 
 impl Retention {

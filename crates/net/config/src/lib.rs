@@ -56,4 +56,4 @@ pub use load::{FileTraits, Loaded};
 pub use one_or_many::OneOrMany;
 pub use program::Program;
 pub use short_period::short_period_warning;
-pub use skald_limits::{Secret, mask_urls};
+pub use skald_limits::{LimitsTable, Secret, mask_urls};

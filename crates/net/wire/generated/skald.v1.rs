@@ -4002,6 +4002,9 @@ pub struct StreamsOutcome {
     /// In place of `streams`, if Selection has `all_values`.
     #[prost(message, repeated, tag = "5")]
     pub values: ::prost::alloc::vec::Vec<ValuesOfLabel>,
+    /// Whether `labels` lacks values of a demoted label, because it has too many.
+    #[prost(bool, tag = "6")]
+    pub is_cut: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ValuesOfLabel {

@@ -5,6 +5,7 @@
 mod contrast;
 mod detected;
 mod matching;
+mod metadata_values;
 mod patterns;
 mod reasons;
 mod streams;

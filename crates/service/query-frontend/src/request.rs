@@ -7,6 +7,7 @@ mod caller;
 pub(crate) mod check;
 mod context;
 pub(crate) mod inspect;
+mod metadata_bounds;
 mod omissions;
 mod params;
 mod scope;
@@ -14,6 +15,7 @@ mod tenant_label;
 
 pub(crate) use caller::Caller;
 pub(crate) use context::{Purpose, ReadStateSink, RequestContext};
+pub(crate) use metadata_bounds::MetadataBounds;
 pub(crate) use omissions::Omissions;
 pub(crate) use params::{
     FieldsRequest, InstantRequest, RangeRequest, StreamsRequest, bad_parameter, positive, step, takes_all_fields,

@@ -93,6 +93,7 @@ impl QueryFrontend {
             memory: parts.memory,
             clock: parts.clock,
             log_queries_longer_than: parts.log_queries_longer_than,
+            metadata_bounds: Default::default(),
             history_age: parts.history_age,
             running: Arc::default(),
         };

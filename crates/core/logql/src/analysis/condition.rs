@@ -6,6 +6,9 @@
 //!
 //! Stages after a change of the line count only if the new line is a parsed value, as in `| json | line_format
 //! "{{.log}}"`.
+//!
+//! Grafana's link from a trace tests the line through a label: `` | label_format found=`{{ contains "ID" __line__ }}` |
+//! found="true" or trace_id="ID" ``. That template counts like a line filter.
 
 use std::collections::{HashMap, HashSet};
 
@@ -16,7 +19,7 @@ use crate::{
     label_names::{self, stem},
     matcher::{MatchOp, Matcher},
     required::{found_by, regex_condition},
-    syntax::ast::{Extraction, LabelFilter, LogExpr, Stage},
+    syntax::ast::{Extraction, LabelFilter, LabelFormat, LabelFormatSource, LogExpr, Stage},
 };
 
 /// Number of times that a parsed value may become the line before the analysis ends.
@@ -213,6 +216,8 @@ struct Origin<'a> {
     has_arrays: bool,
     /// Labels set by `label_format`.
     computed: HashSet<&'a str>,
+    /// The labels among them that are `true` only if the stored line contains this text.
+    line_tests: HashMap<&'a str, &'a str>,
     /// The stems of the labels that `fields` has bound, each with the labels that it may have copied.
     bound: HashMap<&'a str, Vec<String>>,
     /// The stems of the bound labels whose values may come from anywhere.
@@ -225,6 +230,9 @@ impl<'a> Origin<'a> {
     /// Advances past `stage`. Returns false if later stages tell nothing about the stored line.
     fn advance(&mut self, stage: &'a Stage) -> bool {
         self.has_arrays |= stage.reads_arrays();
+        if !matches!(stage, Stage::LabelFormat(_) | Stage::LabelFilter(_) | Stage::LineFilter(_)) {
+            self.line_tests.clear();
+        }
         match stage {
             Stage::LineFormat(_) if self.has_arrays => return false,
             Stage::Json(_) | Stage::Logfmt { .. } => (self.parsed, self.unescaped) = (true, true),
@@ -233,7 +241,7 @@ impl<'a> Origin<'a> {
                 (self.parsed, self.unescaped, self.is_uncolored) = (true, true, true);
                 bindings.iter().for_each(|binding| self.bind(binding));
             }
-            Stage::LabelFormat(formats) => self.computed.extend(formats.iter().map(|format| format.label.as_str())),
+            Stage::LabelFormat(formats) => formats.iter().for_each(|format| self.compute(format)),
             Stage::LineFormat(template) if self.parsed && self.line_labels.len() < NESTING_MAX => {
                 let Some(label) = only_label(template).filter(|label| self.is_direct(label)) else { return false };
                 self.line_labels.push(label);
@@ -241,6 +249,18 @@ impl<'a> Origin<'a> {
             stage => return !stage.changes_line(),
         }
         true
+    }
+
+    fn compute(&mut self, LabelFormat { label, source }: &'a LabelFormat) {
+        let is_new = !self.is_computed(label) && !self.parsed;
+        self.computed.insert(label);
+        self.line_tests.remove(label.as_str());
+        // If a template fails, its label keeps the value that it had. So that may only be a stored one.
+        if let LabelFormatSource::Template(template) = source
+            && let Some(text) = contained_text(template).filter(|_| is_new)
+        {
+            self.line_tests.insert(label, text);
+        }
     }
 
     fn is_computed(&self, label: &str) -> bool {
@@ -310,6 +330,13 @@ fn only_label(template: &str) -> Option<&str> {
     (!label.is_empty() && label_names::is_sanitized(label.as_bytes())).then_some(label)
 }
 
+/// Returns the text of a template of the form `{{ contains "text" __line__ }}`, if that has no escapes.
+fn contained_text(template: &str) -> Option<&str> {
+    let call = template.strip_prefix("{{")?.strip_suffix("}}")?.trim_matches(' ');
+    let quoted = call.strip_prefix("contains ")?.strip_suffix(" __line__")?.trim_matches(' ');
+    quoted.strip_prefix('"')?.strip_suffix('"').filter(|text| !text.contains(['"', '\\']))
+}
+
 /// Reduces the literals of a condition to their runs of kept characters. `is_kept` also learns whether case is ignored.
 fn pieces(value: &LineCondition, is_kept: fn(char, bool) -> bool) -> LineCondition {
     match value {
@@ -343,6 +370,10 @@ fn filter_node(filter: &LabelFilter, origin: &Origin<'_>) -> ConditionNode {
 
 fn matcher_part(matcher: &Matcher, origin: &Origin<'_>) -> ConditionNode {
     let name = matcher.name();
+    if let Some(text) = origin.line_tests.get(name).filter(|_| matcher.op() == MatchOp::Eq && matcher.value() == "true") {
+        let found = ConditionNode::Line(as_copied(&LineCondition::literal(text.as_bytes())));
+        return ConditionNode::any([ConditionNode::Label(name.to_owned(), LineCondition::Always), found]);
+    }
     if origin.is_computed(name) || matcher.matches_empty() {
         return ConditionNode::ALWAYS;
     }

@@ -149,21 +149,22 @@ impl Origin {
     }
 }
 
-/// Checks the files named in `config`, for `-verify-config`. Blocks, and does not fetch URLs.
+/// Checks the files named in `config`, for `-verify-config`. Blocks, and does not fetch URLs. Returns the users.
 ///
 /// # Errors
 /// If a file cannot be used. The message names the setting and the problem.
-pub fn verify_auth(config: &AuthConfig) -> Result<(), String> {
-    fn check<T>(setting: &str, path: &Path, parse: Parse<T>) -> Result<(), String> {
+pub fn verify_auth(config: &AuthConfig) -> Result<Users, String> {
+    fn check<T: Default>(setting: &str, path: &Path, parse: Parse<T>) -> Result<T, String> {
         if path.as_os_str().is_empty() {
-            return Ok(());
+            return Ok(T::default());
         }
-        read(path).and_then(|text| parse(&text)).map(drop).map_err(|error| format!("{setting}: {error}"))
+        read(path).and_then(|text| parse(&text)).map_err(|error| format!("{setting}: {error}"))
     }
-    check(USERS_FILE, &config.users_file, Users::parse)?;
+    let users = check(USERS_FILE, &config.users_file, Users::parse)?;
     ClientFiles::trusting(CA_FILE, &config.jwt.jwks_ca_file).load().map_err(|error| error.to_string())?;
     check(TOKEN_FILE, &config.jwt.jwks_bearer_token_file, |_| Ok(()))?;
-    check(JWKS_FILE, &config.jwt.jwks_file, Keys::parse)
+    check(JWKS_FILE, &config.jwt.jwks_file, Keys::parse)?;
+    Ok(users)
 }
 
 fn is_blank(text: &str) -> bool {

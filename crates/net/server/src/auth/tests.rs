@@ -265,7 +265,7 @@ async fn keys_may_be_in_a_file() {
     };
     assert!(verify_auth(&auth).unwrap_err().starts_with("auth.jwt.jwks_file: it is no JSON"));
     fs::write(&file, set).unwrap();
-    assert_eq!(verify_auth(&auth), Ok(()));
+    assert_eq!(verify_auth(&auth).err(), None);
     let fixture = Fixture::start(|config| config.auth = auth).await.unwrap();
     assert_eq!(send(fixture.get("/loki/api/v1/query").bearer_auth(sign("t", 600))).await, "200 t{}");
 

@@ -46,8 +46,10 @@ fn finish(_: &Attempt, found: FoundStreams, _: &TimeSlice) -> Result<pb::Streams
         FoundStreams::Labels { name, texts } => {
             let mut labels = texts.into_sorted();
             // Values beyond the limit of a listing arrive as the placeholder.
+            let count = labels.len();
             labels.retain(|text| name.is_empty() || text != DEMOTED_VALUE);
-            return Ok(pb::StreamsOutcome { labels, ..Default::default() });
+            let is_cut = labels.len() < count;
+            return Ok(pb::StreamsOutcome { labels, is_cut, ..Default::default() });
         }
         FoundStreams::AllValues(all) => {
             let values = all

@@ -71,6 +71,10 @@ impl Tally {
             assert_eq!(Mark::take().find(|mark| !mark.is_encoding()), None, "without optimisations: {query}");
             queries.push((query, plain));
         }
+        for query in Query::of_grafana(&data.visible, &mut Random::new(seed)) {
+            let plain = query.run(&layouts[0].1, Optimizations::Off).await;
+            queries.push((query, plain));
+        }
         let logs = queries.iter().filter_map(|(query, _)| match query {
             Query::Log(request, log) => Some((request, log.clone())),
             Query::Metric(..) => None,

@@ -130,6 +130,7 @@ fn add_streams(
     more: pb::StreamsOutcome,
 ) -> Result<(), QueryError> {
     sum.chunks += more.chunks;
+    sum.is_cut |= more.is_cut;
     if *listing == Listing::Totals {
         let more = totals::of_tenant(label.value.as_deref().unwrap_or_default(), more);
         totals::add(sum.totals.get_or_insert_default(), more);

@@ -98,6 +98,7 @@ fn added_up(outcomes: impl Iterator<Item = Limited<pb::StreamsOutcome>>) -> Resu
     for outcome in outcomes {
         let outcome = outcome.complete()?;
         all.chunks += outcome.chunks;
+        all.is_cut |= outcome.is_cut;
         all.labels.extend(outcome.labels);
         all.values.extend(outcome.values);
         if let Some(more) = outcome.totals {

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use skald_model::{LabelTexts, Labels};
+use skald_model::{LabelTexts, Labels, is_label_name};
 use skald_wire::task::{Listing, StreamsTask, requested_range};
 
+use super::metadata_values::{list_metadata_values, too_many_values};
 use crate::{
     dispatch::{Dispatcher, IndexStats, check_size, run_listings},
     error::QueryError,
@@ -77,21 +78,28 @@ pub(crate) async fn count_index_stats(
     dispatcher.work(move || Ok(IndexStats::of(outcomes))).await
 }
 
-/// Returns the sorted values of the label `name` in the matching streams, or all label names if `name` is empty.
+/// Returns the sorted values of the label `name` in the matching streams, or all label names if `name` is empty. If no
+/// stream has that label, returns the values of its structured metadata. A list that was cut comes with a warning.
 pub(crate) async fn list_labels(
     dispatcher: &Dispatcher,
     request: &RequestContext,
     parameters: &StreamsRequest,
     name: &str,
-) -> Result<Vec<String>, QueryError> {
+) -> Result<(Vec<String>, Option<String>), QueryError> {
     let outcomes = run_listings(dispatcher, request, selections(parameters, &Listing::labels(name.to_owned()))).await?;
+    // Only the answers of all tasks and tenants together show that no stream has the label.
+    let may_be_metadata = is_label_name(name) && !name.starts_with("__") && request.limits.list_metadata_values;
+    if may_be_metadata && outcomes.iter().all(|outcome| outcome.labels.is_empty()) {
+        return list_metadata_values(dispatcher, request, parameters, name).await;
+    }
+    let warning = outcomes.iter().any(|outcome| outcome.is_cut).then(|| too_many_values(name));
     let mut texts = LabelTexts::of(name);
     dispatcher
         .work(move || {
             for outcome in outcomes {
                 outcome.labels.iter().for_each(|text| texts.add_text(text));
             }
-            Ok(texts.into_sorted())
+            Ok((texts.into_sorted(), warning))
         })
         .await
 }

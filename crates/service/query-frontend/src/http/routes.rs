@@ -37,7 +37,7 @@ use crate::{
     error::QueryError,
     explore::{UsageRequest, report_usage_of_tenants},
     metric_query::largest,
-    request::{Caller, InstantRequest, Omissions, RequestContext, Scope, time_range},
+    request::{Caller, InstantRequest, MetadataBounds, Omissions, RequestContext, Scope, time_range},
 };
 
 /// State shared by the routes.
@@ -51,6 +51,7 @@ pub(crate) struct RouteState {
     /// See [`crate::QueryFrontendParts::history_age`].
     pub(crate) history_age: Option<Duration>,
     pub(crate) running: Arc<Running>,
+    pub(crate) metadata_bounds: MetadataBounds,
 }
 
 type App = State<Arc<RouteState>>;
@@ -180,6 +181,7 @@ async fn serve_inner(
     };
     let (id, tenant) = (call.request.id.clone(), scope.name());
     let user = parts.extensions.get::<Arc<User>>().map(|user| user.name());
+    shared.metadata_bounds.check(user.unwrap_or_default(), &scope, &shared.limits);
     let bytes_read = Arc::clone(&call.request.bytes_read);
     let listed = shared.running.list(&tenant, user, parts.uri.path(), call.params.get("query"), &bytes_read);
     let started = Instant::now();

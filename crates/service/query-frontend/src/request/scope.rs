@@ -155,6 +155,7 @@ fn strictest(a: &Limits, b: &Limits) -> Limits {
         required_labels: a.required_labels.iter().chain(more_labels).cloned().collect(),
         minimum_labels_number: a.minimum_labels_number.max(b.minimum_labels_number),
         blocked_queries: a.blocked_queries.iter().chain(&b.blocked_queries).cloned().collect(),
+        list_metadata_values: a.list_metadata_values && b.list_metadata_values,
         ..a.clone()
     }
 }

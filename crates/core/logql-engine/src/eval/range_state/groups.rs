@@ -1,6 +1,6 @@
 //! Grouped and pre-counted rows, for which the stages run once per group.
 
-use skald_logql::{QueryError, pipeline::runs};
+use skald_logql::{QueryError, demoted, pipeline::runs};
 use skald_model::{GroupedRows, KeyedValues, Labels, Rows};
 
 use super::{
@@ -20,7 +20,8 @@ impl RangeState {
     /// Adds pre-counted rows. Only for counting aggregations.
     pub(in crate::eval) fn push_counts(&mut self, rows: &Rows, counts: &[RowCounts]) -> Result<(), QueryError> {
         let is_plain = self.program.only_line_filters() && rows.metadata.is_empty() && !self.keeps_errors;
-        if is_plain && matches!(self.keying, Keying::By(_)) {
+        // Rows without a level have no metadata, but their stream may still have the level as a demoted label.
+        if is_plain && !rows.runs.iter().any(|run| demoted::is_in(&run.labels)) && matches!(self.keying, Keying::By(_)) {
             return self.push_stream_counts(rows, counts);
         }
         // These are not real rows, so they must not show up in the row counts of the steps.

@@ -63,6 +63,10 @@ impl Data {
             let level = || (*random.pick(&["info", "info", "warn", "error"])).to_owned();
             row.metadata.extend(has_levels.then(level).map(|level| (DETECTED_LEVEL.to_owned(), level)));
         }
+        // The setting that makes the level a label was switched on half way.
+        for row in stored.iter_mut().skip(40).filter(|_| seed % 4 == 2) {
+            row.stream.extend(row.metadata.remove_entry(DETECTED_LEVEL));
+        }
         // Equal lines of one stream and time are duplicates, which a query returns once.
         let mut seen = BTreeSet::new();
         stored.retain(|row| seen.insert((row.stream.clone(), row.time, row.line.clone())));

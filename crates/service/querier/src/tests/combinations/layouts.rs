@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use skald_bench_corpus::Random;
 use skald_blob::BlobStore;
 use skald_logql_oracle::raw_bytes::to_bytes;
-use skald_model::{SegmentFormat, TimeSet};
+use skald_model::{DEMOTED_VALUE, DETECTED_LEVEL, SegmentFormat, TimeSet};
 
 use super::data::Data;
 use crate::tests::{
@@ -70,13 +70,15 @@ fn rows(data: &Data) -> Vec<Row> {
     let names = BTreeMap::from_iter(names.into_iter().map(|name| (name, &*name.clone().leak())));
     let rows = data.stored.iter().map(|row| {
         let labels = row.stream.iter().filter(|(name, _)| *name != "app");
+        let stored = |name: &str, value: &str| if name == DETECTED_LEVEL { DEMOTED_VALUE } else { value }.to_owned();
+        let metadata = row.metadata.iter().chain(row.stream.get_key_value(DETECTED_LEVEL));
         Row {
             app: row.stream["app"].clone(),
             time: row.time,
             arrival: row.arrival,
             line: to_bytes(&row.line),
-            labels: labels.map(|(name, value)| (names[name], value.clone())).collect(),
-            metadata: Some(row.metadata.iter().map(|(name, value)| (name.clone(), to_bytes(value))).collect()),
+            labels: labels.map(|(name, value)| (names[name], stored(name, value))).collect(),
+            metadata: Some(metadata.map(|(name, value)| (name.clone(), to_bytes(value))).collect()),
             ..Row::default()
         }
     });

@@ -2,7 +2,8 @@
 
 use std::fmt::{self, Debug, Display};
 
-use skald_logql::{LogExpr, MetricExpr, Optimizations, syntax::ast::ResultStage};
+use skald_bench_corpus::Random;
+use skald_logql::{Expr, LogExpr, MetricExpr, Optimizations, syntax::ast::ResultStage};
 use skald_logql_engine::LogEntries;
 use skald_logql_oracle::{
     generate::{Choices, Kind, Queries},
@@ -15,7 +16,7 @@ use skald_wire::{
     pb::{self, pick_task::Pick, query_task::Task, task_outcome::Outcome},
 };
 
-use crate::tests::fakes::{TENANT, World};
+use crate::tests::fakes::{SECOND, TENANT, WINDOW, World};
 
 pub(super) enum Query {
     Log(LogRequest, LogExpr),
@@ -40,6 +41,31 @@ impl Query {
         }
         let (request, expr) = queries.metric(choices);
         Self::Metric(request, expr)
+    }
+
+    /// Returns queries that Grafana sends about the structured metadata of `rows`: a link from a trace, and counts by level.
+    pub(super) fn of_grafana(rows: &[Row], random: &mut Random) -> Vec<Self> {
+        let Some((first, last)) = rows.first().zip(rows.last()) else { return Vec::new() };
+        let row = random.pick(rows);
+        let words = row.line.split(|it: char| !it.is_ascii_alphanumeric());
+        let id = words.max_by_key(|word| word.len()).unwrap_or_default();
+        let (name, value) = row.metadata.iter().next().map_or(("trace_id", id), |(name, value)| (&**name, &**value));
+        let value = if value.bytes().all(|byte| byte.is_ascii_alphanumeric()) { value } else { id };
+        let link = format!(
+            r#"{{app=~".+"}} | label_format has=`{{{{ contains "{id}" __line__  }}}}` | has="true" or {name}="{value}""#
+        );
+        let (start, end) = (first.time, last.time + 1);
+        let request = LogRequest { start, end, direction: Direction::Forward, limit: rows.len(), interval: 0 };
+        let mut queries = vec![Self::Log(request, skald_logql::parse_log_selector(&link).unwrap())];
+        let test = random.pick(&[r#"="error""#, r#"!="info""#, r#"=~"warn|""#]);
+        let step = 600 * SECOND;
+        let request = MetricRequest { start: WINDOW, end: end / step * step + step, step, lenient: false };
+        for by in ["app", "detected_level"] {
+            let text = format!(r#"sum by ({by}) (count_over_time({{app=~".+", detected_level{test}}} [10m]))"#);
+            let Ok(Expr::Metric(expr)) = skald_logql::parse(&text) else { panic!("{text}") };
+            queries.push(Self::Metric(request, expr));
+        }
+        queries
     }
 
     pub(super) fn pipelines(&self) -> Vec<LogExpr> {

@@ -92,13 +92,15 @@ pub(super) async fn labels(
     body: fn(&BTreeSet<&str>) -> Vec<u8>,
 ) -> Result<Bytes, QueryError> {
     let parameters = StreamsRequest::parse(&call.params, call.now_ns)?;
-    let texts = match checked_streams_request(engine, call, widen_instant(parameters)).await? {
+    let (texts, cut) = match checked_streams_request(engine, call, widen_instant(parameters)).await? {
         Some(parameters) => {
             list_labels(&engine.dispatcher, &call.request, &parameters, &name.unwrap_or_default()).await?
         }
-        None => Vec::new(),
+        None => Default::default(),
     };
-    encode_list(engine, call, move || Ok(body(&texts.iter().map(String::as_str).collect()))).await
+    let warnings = Vec::from_iter(call.request.omissions.warnings().into_iter().chain(cut));
+    let write = move || Ok(response::with_warnings(body(&texts.iter().map(String::as_str).collect()), &warnings));
+    encode(engine, write).await
 }
 
 pub(super) async fn streams(

@@ -1,0 +1,149 @@
+//! The values of structured metadata under one name, for Grafana's variables.
+//!
+//! No index has these values, except for the level. They come from the query `sum by (NAME) (count_over_time(…))`, which reads
+//! only that column, and takes counts from the indexes wherever a section lacks the name. Like any query it respects users'
+//! selectors, delete requests and retention.
+//!
+//! A name such as `trace_id` has a value for each line. So the range is read from its newest part on, by tasks of limited size,
+//! until there are enough values or the budget of tasks is spent.
+
+use std::{collections::BTreeSet, num::NonZeroU64};
+
+use futures::future::try_join_all;
+use skald_logql::demoted::Listing;
+use skald_model::{Direction, StreamRange, TimeRange, WINDOW_NS};
+use skald_wire::task::{LeafTask, MetricTask, TooLarge, requested_range};
+
+use crate::{
+    dispatch::{Dispatcher, Limited, split},
+    error::QueryError,
+    merge::label_set,
+    request::{RequestContext, StreamsRequest},
+};
+
+/// Most values in a list, of metadata as of demoted labels.
+const VALUES_MAX: usize = Listing::RESTORED_MAX;
+
+/// The budget of one list: its tasks, including the refused ones, and their limits. A task reads about two million lines'
+/// timestamps and values, and holds about a hundred thousand values.
+const TASKS_MAX: usize = 200;
+const TASK_BYTES_MAX: NonZeroU64 = NonZeroU64::new(32 << 20).expect("not zero");
+const TASK_MEMORY_MAX: u64 = 32 << 20;
+
+/// Most tasks at once. Their number doubles for as long as none is refused.
+const TASKS_AT_ONCE_MAX: usize = 8;
+
+/// Number of parts of a refused range within one window.
+const PARTS: i64 = 16;
+
+const MILLISECOND_NS: i64 = 1_000_000;
+
+/// The lines that one task reads.
+#[derive(Clone)]
+struct Part {
+    range: TimeRange,
+    streams: StreamRange,
+    /// False for a shard, which a querier has sized.
+    has_read_limit: bool,
+}
+
+/// Returns the warning for a list of values that was cut.
+pub(super) fn too_many_values(name: &str) -> String {
+    format!("{name} has more than {VALUES_MAX} values, and the list is cut; select fewer streams or a shorter range")
+}
+
+/// Returns the sorted values of the metadata `name` in the selected streams, and a warning if the list was cut.
+pub(super) async fn list_metadata_values(
+    dispatcher: &Dispatcher,
+    request: &RequestContext,
+    parameters: &StreamsRequest,
+    name: &str,
+) -> Result<(Vec<String>, Option<String>), QueryError> {
+    let request = &RequestContext { task_memory_max: TASK_MEMORY_MAX, ..request.clone() };
+    let range = requested_range(parameters.start_ns, parameters.end_ns);
+    // The newest part is the last.
+    let mut unread = vec![Part { range, streams: StreamRange::all(), has_read_limit: true }];
+    let selector = parameters.selectors.first().map_or("{}", String::as_str);
+    let (mut values, mut tasks, mut at_once) = (BTreeSet::new(), 0, 1);
+    while !unread.is_empty() && tasks < TASKS_MAX && values.len() <= VALUES_MAX {
+        let parts = unread.split_off(unread.len().saturating_sub(at_once));
+        tasks += parts.len();
+        at_once = (at_once * 2).min(TASKS_AT_ONCE_MAX);
+        for read in try_join_all(parts.into_iter().map(|part| read(dispatcher, request, selector, name, part))).await? {
+            match read {
+                Read::Values(more) => values.extend(more),
+                Read::Divided(smaller) => {
+                    unread.extend(smaller);
+                    at_once = 1;
+                }
+            }
+        }
+    }
+    let warning = match unread.last() {
+        _ if values.len() > VALUES_MAX => Some(too_many_values(name)),
+        Some(newest) => {
+            let before = jiff::Timestamp::from_nanosecond(newest.range.1.0.into()).unwrap_or_default();
+            Some(format!(
+                "the values of {name} may be incomplete: the lines before {before:.0} are too many to read them all; \
+                 select fewer streams or a shorter range"
+            ))
+        }
+        None => None,
+    };
+    Ok((values.into_iter().take(VALUES_MAX).collect(), warning))
+}
+
+enum Read {
+    Values(Vec<String>),
+    /// The part was too large. These replace it, oldest first.
+    Divided(Vec<Part>),
+}
+
+async fn read(
+    dispatcher: &Dispatcher,
+    request: &RequestContext,
+    selector: &str,
+    name: &str,
+    part: Part,
+) -> Result<Read, QueryError> {
+    let (from, to) = part.range;
+    let length_ms = to.0.abs_diff(from.0).div_ceil(MILLISECOND_NS as u64).max(1);
+    // One series more than a list may have shows the cut, and another stands for the lines without a value.
+    let query = format!("topk({}, sum by ({name}) (count_over_time({selector}\n[{length_ms}ms])))", VALUES_MAX + 2);
+    let at = to.0.saturating_sub(1);
+    let can_be_split = length_ms > 1;
+    let bytes_max = (part.has_read_limit && can_be_split).then_some(TASK_BYTES_MAX);
+    let metric = MetricTask { bytes_max, divisible: bytes_max.is_some(), ..MetricTask::new(query, at, at, 0) };
+    let size = match dispatcher.run(request, LeafTask { metric, streams: part.streams.clone(), kept: None }).await {
+        Ok((Limited::Complete(outcome), _)) => {
+            let name = name.to_owned();
+            let values = move || {
+                let labels = outcome.series.iter().map(|series| label_set(&series.labels));
+                let labels = labels.collect::<Result<Vec<_>, _>>()?;
+                Ok(Read::Values(labels.iter().filter_map(|labels| labels.get(&name)).map(str::to_owned).collect()))
+            };
+            return dispatcher.work(values).await;
+        }
+        Ok((Limited::TooLarge(size), _)) => Some(size),
+        Err(error) if error.is_memory_limit() && can_be_split => None,
+        Err(error) => return Err(error),
+    };
+    Ok(Read::Divided(divide(part, size)))
+}
+
+/// Divides a part into days, windows or less. Within a window, pages that span much time are divided by streams instead,
+/// so that they are read once.
+fn divide(part: Part, size: Option<TooLarge>) -> Vec<Part> {
+    let length_ns = part.range.1.0.saturating_sub(part.range.0.0);
+    let interval_ns = match size {
+        _ if length_ns > split::DAY_NS * PARTS => length_ns / PARTS / split::DAY_NS * split::DAY_NS,
+        _ if length_ns > split::DAY_NS => split::DAY_NS,
+        _ if length_ns > WINDOW_NS => WINDOW_NS,
+        Some(TooLarge::LongPages { shards, are_enough: true, .. }) if part.streams == StreamRange::all() => {
+            return shards.into_iter().map(|streams| Part { streams, has_read_limit: false, ..part }).collect();
+        }
+        _ => (length_ns / PARTS / MILLISECOND_NS).max(1) * MILLISECOND_NS,
+    };
+    let ranges = split::log_splits(part.range, interval_ns, Direction::Forward);
+    ranges.into_iter().map(|range| Part { range, ..part.clone() }).collect()
+}

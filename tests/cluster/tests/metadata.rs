@@ -1,0 +1,102 @@
+//! Structured metadata in Grafana's variables, and in selectors.
+
+use anyhow::{Result, ensure};
+use reqwest::Method;
+use serde_json::{Value, json};
+use skald_testkit::load::now;
+
+use crate::users::{Caller, Skald, user};
+
+const HOUR_NS: i64 = 3_600_000_000_000;
+
+/// Pushes one line for each hour and pod, to the namespaces `prod` and `secret`. Every third line is an error.
+async fn push_pods(caller: &Caller) -> Result<()> {
+    let stream = |namespace: &str| {
+        let line = |n: i64| {
+            let text = format!("level={} number={n}", if n % 3 == 0 { "error" } else { "info" });
+            json!([(now() - (6 - n) * HOUR_NS).to_string(), text, {"pod": format!("{namespace}-{n}"), "by": "me"}])
+        };
+        json!({"stream": {"namespace": namespace}, "values": (0..6).map(line).collect::<Vec<_>>()})
+    };
+    caller.push(&[stream("prod"), stream("secret")]).await
+}
+
+async fn get(caller: &Caller, path: &str, params: &[(&str, &str)]) -> Result<Value> {
+    let (status, text) = caller.get(&format!("/loki/api/v1/{path}"), params).await?;
+    ensure!(status == 200, "{path} {params:?}: {status} {text}");
+    Ok(serde_json::from_str(&text)?)
+}
+
+/// Returns the complete list of the values of `name`, joined by spaces.
+async fn values(caller: &Caller, name: &str, selector: &str, since: &str) -> Result<String> {
+    let list = get(caller, &format!("label/{name}/values"), &[("query", selector), ("since", since)]).await?;
+    ensure!(list["warnings"].is_null(), "{list}");
+    Ok(list["data"].as_array().into_iter().flatten().filter_map(Value::as_str).collect::<Vec<_>>().join(" "))
+}
+
+async fn store(skald: &Skald) -> Result<()> {
+    for path in ["/flush", "/compactor/run"] {
+        let (status, text) = skald.as_user("admin", "").send(Method::POST, path, &[], "").await?;
+        ensure!(matches!(status, 200 | 204), "{path}: {status} {text}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lists_have_the_values_of_visible_lines() -> Result<()> {
+    const PROD: &str = r#"{namespace="prod"}"#;
+    let overrides = tempfile::NamedTempFile::new()?;
+    let tenants = "as_loki: {list_metadata_values: false}, as_label: {demote_labels: {metadata: [pod, detected_level]}}";
+    std::fs::write(&overrides, format!("overrides: {{{tenants}}}"))?;
+    let settings = [
+        &format!("-runtime_config.file={}", overrides.path().display()),
+        "-compactor.retention_enabled=true",
+        "-querier.multi_tenant_queries_enabled=true",
+    ];
+    let restricted = user("restricted", &["plain"], &["query"], &json!({"plain": PROD}));
+    let skald = Skald::start(vec![restricted], &settings).await?;
+    let [plain, as_loki, as_label] = ["plain", "as_loki", "as_label"].map(|tenant| skald.as_user("admin", tenant));
+    for caller in [&plain, &as_loki, &as_label] {
+        push_pods(caller).await?;
+    }
+    let (restricted, both) = (skald.as_user("restricted", "plain"), skald.as_user("admin", "plain|as_label"));
+    let cases = [
+        (&plain, "pod", PROD, "7h", "prod-0 prod-1 prod-2 prod-3 prod-4 prod-5"),
+        (&plain, "pod", "", "150m", "prod-4 prod-5 secret-4 secret-5"),
+        (&plain, "pod", "", "30d", &*["prod", "secret"].map(|it| (0..6).map(|n| format!("{it}-{n} ")).collect::<String>()).concat()),
+        (&plain, "detected_level", PROD, "7h", "error info"),
+        // A keyword of LogQL.
+        (&plain, "by", PROD, "7h", "me"),
+        (&plain, "number", PROD, "7h", ""),
+        (&restricted, "pod", "", "150m", "prod-4 prod-5"),
+        (&both, "by", PROD, "7h", "me"),
+        (&as_loki, "pod", PROD, "7h", ""),
+        (&as_label, "pod", r#"{namespace="prod", detected_level="error"}"#, "7h", "prod-0 prod-3"),
+        (&as_label, "detected_level", r#"{pod="prod-1"}"#, "7h", "info"),
+    ];
+    for phase in ["in memory", "stored"] {
+        for (caller, name, selector, since, expect) in cases {
+            let got = values(caller, name, selector, since).await?;
+            ensure!(got == expect.trim_end(), "{phase}: {name} of {selector} since {since}: {got}");
+        }
+        store(&skald).await?;
+    }
+    let params = [("query", r#"{namespace="prod"} |= "error""#), ("start", "1700000000")];
+    ensure!(plain.send(Method::POST, "/loki/api/v1/delete", &params, "").await?.0 == 204);
+    let left = values(&plain, "pod", PROD, "7h").await?;
+    ensure!(left == "prod-1 prod-2 prod-4 prod-5", "{left}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_of_too_many_values_is_cut_with_a_warning() -> Result<()> {
+    let skald = Skald::start(Vec::new(), &["-limits_config.reject_old_samples=false"]).await?;
+    let caller = skald.as_user("admin", "t");
+    let line = |n: i64| json!([(now() - n * HOUR_NS / 20).to_string(), "x", {"trace_id": format!("{n:08x}")}]);
+    caller.push(&[json!({"stream": {"app": "a"}, "values": (1..=10_001).map(line).collect::<Vec<_>>()})]).await?;
+    let list = get(&caller, "label/trace_id/values", &[("since", "30d")]).await?;
+    ensure!(list["data"].as_array().map(Vec::len) == Some(10_000));
+    ensure!(list["warnings"].to_string().contains("trace_id has more than 10000 values"), "{}", list["warnings"]);
+    ensure!(values(&caller, "trace_id", "", "200m").await?.split(' ').count() == 66);
+    Ok(())
+}
