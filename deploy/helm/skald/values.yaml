@@ -216,7 +216,7 @@ components:
     resources: {requests: {cpu: "1", memory: 1Gi}, limits: {memory: 3Gi}}
   # -- Serves the query API and the web UI.
   queryFrontend:
-    paths: [/loki/api/v1/, /api/prom/, /assets/, /mcp, /.well-known/oauth-protected-resource, /.well-known/oauth-protected-resource/mcp]
+    paths: [/loki/api/v1/, /api/prom/, /assets/, /config/tenant/v1/limits, /mcp, /.well-known/oauth-protected-resource, /.well-known/oauth-protected-resource/mcp]
     pages: [/, /status]
     resources: {requests: {cpu: 200m, memory: 512Mi}, limits: {memory: 2Gi}}
   # -- Queues query tasks, with fair queuing between tenants.
@@ -256,7 +256,7 @@ single:
   replicas: 1
   volume: {size: 20Gi}
   terminationGracePeriodSeconds: 300
-  paths: [/loki/api/v1/, /api/prom/, /assets/, /mcp, /.well-known/oauth-protected-resource, /.well-known/oauth-protected-resource/mcp, /otlp/v1/logs, /insert/jsonline, /insert/journald/upload, /elasticsearch, /elasticsearch/, /prometheus/api/v1/rules, /prometheus/api/v1/alerts, /ready]
+  paths: [/loki/api/v1/, /api/prom/, /assets/, /config/tenant/v1/limits, /mcp, /.well-known/oauth-protected-resource, /.well-known/oauth-protected-resource/mcp, /otlp/v1/logs, /insert/jsonline, /insert/journald/upload, /elasticsearch, /elasticsearch/, /prometheus/api/v1/rules, /prometheus/api/v1/alerts, /ready]
   pages: [/, /status, /ring]
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 2Gi}}
 

@@ -46,7 +46,8 @@ async fn store(skald: &Skald) -> Result<()> {
 async fn lists_have_the_values_of_visible_lines() -> Result<()> {
     const PROD: &str = r#"{namespace="prod"}"#;
     let overrides = tempfile::NamedTempFile::new()?;
-    let tenants = "as_loki: {list_metadata_values: false}, as_label: {demote_labels: {metadata: [pod, detected_level]}}";
+    let tenants =
+        "as_loki: {list_metadata_values: false}, as_label: {demote_labels: {metadata: [pod, detected_level]}}";
     std::fs::write(&overrides, format!("overrides: {{{tenants}}}"))?;
     let settings = [
         &format!("-runtime_config.file={}", overrides.path().display()),
@@ -63,7 +64,13 @@ async fn lists_have_the_values_of_visible_lines() -> Result<()> {
     let cases = [
         (&plain, "pod", PROD, "7h", "prod-0 prod-1 prod-2 prod-3 prod-4 prod-5"),
         (&plain, "pod", "", "150m", "prod-4 prod-5 secret-4 secret-5"),
-        (&plain, "pod", "", "30d", &*["prod", "secret"].map(|it| (0..6).map(|n| format!("{it}-{n} ")).collect::<String>()).concat()),
+        (
+            &plain,
+            "pod",
+            "",
+            "30d",
+            &*["prod", "secret"].map(|it| (0..6).map(|n| format!("{it}-{n} ")).collect::<String>()).concat(),
+        ),
         (&plain, "detected_level", PROD, "7h", "error info"),
         // A keyword of LogQL.
         (&plain, "by", PROD, "7h", "me"),

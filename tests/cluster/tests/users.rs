@@ -8,6 +8,7 @@ mod contrast;
 mod hidden;
 mod processes;
 mod rights;
+mod sharing;
 mod sources;
 
 use std::{fs, path::Path, process::Stdio, time::Duration};

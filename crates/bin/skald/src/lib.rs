@@ -14,6 +14,7 @@
 //! image and the packages have such links. The crate `skald-roles` has the same programs, linked separately. Each refers
 //! only to its own function in [`assemble`], so the linker drops the other roles.
 
+mod all_tenants;
 mod api;
 pub mod assemble;
 mod banner;
@@ -41,7 +42,8 @@ mod usage;
 use std::{future::Future, path::PathBuf, pin::Pin, process::ExitCode};
 
 use skald_config::{
-    Command, Config, ConfigError, HELP, LimitsTable, Loaded, Problem, Program, Role, Target, as_yaml, mask_urls, overrides,
+    Command, Config, ConfigError, HELP, LimitsTable, Loaded, Problem, Program, Role, Target, as_yaml, mask_urls,
+    overrides,
 };
 
 use crate::process::Process;

@@ -4,6 +4,7 @@
 mod backup;
 mod bucket;
 mod compare;
+mod copy;
 mod delete;
 mod explore;
 mod import;
@@ -27,6 +28,7 @@ pub(crate) use bucket::{
     RewriteArgs, SegmentCommand, VerifyArgs,
 };
 pub(crate) use compare::CompareArgs;
+pub(crate) use copy::CopyArgs;
 pub(crate) use delete::{DeleteCommand, DeleteCreateArgs};
 pub(crate) use explore::{
     ContrastArgs, DetectedFieldsArgs, FormatArgs, PatternsArgs, SeriesArgs, StatsArgs, UsageArgs, VolumeArgs,
@@ -136,6 +138,8 @@ pub(crate) enum Command {
     Delete(DeleteCommand),
     /// Replay the queries in Loki's log or in Grafana dashboards against Loki and Skald, and compare the results
     Compare(CompareArgs),
+    /// Copy lines to another tenant, or to any server with Loki's push API
+    Copy(CopyArgs),
     /// Show the members of a ring
     Ring(RingArgs),
     /// Preview the effect of retention periods

@@ -5,6 +5,7 @@ mod bucket;
 mod catalog;
 mod compare;
 mod contrast;
+mod copy;
 mod delete;
 mod detected_fields;
 mod example;
@@ -60,6 +61,7 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         Command::VolumeRange(args) => volume::run_range(&session, args).await,
         Command::Delete(command) => delete::run(&session, &command).await,
         Command::Compare(args) => compare::run(&session, &cli.global.server, &args).await,
+        Command::Copy(args) => copy::run(&session, &cli.global.server, &args).await,
         Command::DetectedFields(args) => detected_fields::run(&session, &args).await,
         Command::Patterns(args) => patterns::run(&session, &args).await,
         Command::Contrast(args) => contrast::run(&session, &args).await,

@@ -35,6 +35,7 @@ mod palette;
 mod params;
 mod parsing;
 mod progress;
+mod pushing;
 mod response;
 mod retry;
 mod secret;

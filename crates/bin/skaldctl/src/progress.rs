@@ -1,4 +1,4 @@
-//! Progress of an import or a backup on stderr: a bar on a terminal, otherwise a line now and then.
+//! Progress of an import, a backup or a copy on stderr: a bar on a terminal, otherwise a line now and then.
 
 use std::time::{Duration, Instant};
 

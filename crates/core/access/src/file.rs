@@ -1,6 +1,9 @@
 //! The users of the users file, and the roles that it gives to the users of an identity provider.
 
-use std::{collections::{BTreeSet, HashMap}, sync::Arc};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+};
 
 use skald_limits::{Limits, LimitsTable};
 
@@ -86,7 +89,9 @@ impl Users {
         let mut warnings = BTreeSet::new();
         for (name, (tenant, bound)) in of_users.chain(of_roles) {
             let mut concerned: Vec<&Limits> = Vec::new();
-            concerned.extend(limits.tenants().filter(|(id, _)| [ANY_TENANT, id.as_str()].contains(&tenant)).map(|it| &**it.1));
+            concerned.extend(
+                limits.tenants().filter(|(id, _)| [ANY_TENANT, id.as_str()].contains(&tenant)).map(|it| &**it.1),
+            );
             if concerned.is_empty() || tenant == ANY_TENANT {
                 concerned.push(limits.defaults());
             }

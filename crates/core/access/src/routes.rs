@@ -71,6 +71,7 @@ pub const ROUTES: &[(&str, Requirement)] = &[
     ("/loki/api/v1/detected_fields", QUERY),
     ("/loki/api/v1/detected_field/{name}/values", QUERY),
     ("/loki/api/v1/drilldown-limits", QUERY),
+    ("/config/tenant/v1/limits", QUERY),
     ("/api/prom/query", QUERY),
     ("/api/prom/tail", QUERY),
     ("/api/prom/label", QUERY),

@@ -6,7 +6,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 /// Hashes that identify a line for one rule. They differ between rules, so that two samples are independent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LineId {
-    /// Hash of the rule, the stream, and the second of the timestamp.
+    /// Hash of the rule, the stream or its group, and the second of the timestamp.
     pub(crate) second: u64,
     /// Hash of the rule, the stream, the timestamp, the line and its metadata.
     pub(crate) line: u64,
@@ -24,8 +24,20 @@ impl LineId {
         let stream = xxh3_64_with_seed(rule.as_bytes(), stream.hash64());
         let pairs = metadata.map(|(name, value)| xxh3_64_with_seed(value.as_bytes(), xxh3_64(name.as_bytes())));
         let context = mix(pairs.fold(stream, u64::wrapping_add), timestamp.as_nanos().cast_unsigned());
-        let second = timestamp.as_nanos().div_euclid(1_000_000_000).cast_unsigned();
-        Self { second: mix(stream, second), line: mix(context, xxh3_64(line)) }
+        Self { second: second_of(stream, timestamp), line: mix(context, xxh3_64(line)) }
+    }
+
+    /// Returns the hash of the group of streams that have the same values of the labels `by` as `stream`.
+    pub fn group(rule: &str, stream: &Labels, by: &[String]) -> u64 {
+        let values = by.iter().map(|name| xxh3_64(stream.get(name).unwrap_or_default().as_bytes()));
+        values.fold(xxh3_64(rule.as_bytes()), mix)
+    }
+
+    /// Makes a throttle count this line, whose time is `timestamp`, with the lines of its `group`. Equal lines of
+    /// different streams stay different.
+    #[must_use]
+    pub fn in_group(self, group: u64, timestamp: Timestamp) -> Self {
+        Self { second: second_of(group, timestamp), ..self }
     }
 
     /// Returns whether the line is in a sample of `ratio` of all lines.
@@ -33,6 +45,10 @@ impl LineId {
         // An `f64` holds 53 bits exactly.
         ((self.line >> 11) as f64) < ratio * (1u64 << 53) as f64
     }
+}
+
+fn second_of(streams: u64, timestamp: Timestamp) -> u64 {
+    mix(streams, timestamp.as_nanos().div_euclid(1_000_000_000).cast_unsigned())
 }
 
 /// Hashes two numbers.

@@ -68,7 +68,7 @@ impl<'r> Replay<'r> {
                     pairs.extend(renamed);
                 }
                 Action::Relabel(steps) => pairs = relabel(steps, &labels, !pairs.contains_key(SERVICE_NAME_LABEL))?,
-                Action::Replace(_) | Action::Drop | Action::Sample(_) | Action::Throttle(_) => {}
+                Action::Replace(_) | Action::Drop | Action::Sample(_) | Action::Throttle { .. } => {}
             }
             steps.push((rule, labels));
         }
@@ -93,7 +93,11 @@ impl<'r> Replay<'r> {
                 Action::Rename { from, to } => {
                     row.metadata.iter_mut().filter(|(name, _)| name == from).for_each(|(name, _)| *name = to);
                 }
-                Action::Replace(_) | Action::Relabel(_) | Action::Drop | Action::Sample(_) | Action::Throttle(_) => {}
+                Action::Replace(_)
+                | Action::Relabel(_)
+                | Action::Drop
+                | Action::Sample(_)
+                | Action::Throttle { .. } => {}
             }
         }
         row

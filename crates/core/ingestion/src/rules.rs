@@ -29,8 +29,13 @@ pub enum Action {
     Drop,
     /// Keeps this fraction of the lines.
     Sample(f64),
-    /// Keeps this many lines of each stream and second.
-    Throttle(usize),
+    /// Keeps the first lines of each second.
+    Throttle {
+        /// The number of lines.
+        limit: usize,
+        /// The labels by whose values the lines are counted. Without any, each stream counts alone.
+        by: Vec<String>,
+    },
     /// Replaces text in lines and values.
     Replace(Replacer),
     /// Renames a label or structured metadata. The selector has no filters.
@@ -111,7 +116,10 @@ impl Action {
                 _ => Err("ratio must be between 0 and 1".to_owned()),
             },
             RuleAction::Throttle => match rule.lines_per_second {
-                Some(limit @ 1..=LINES_PER_SECOND_MAX) => Ok(Self::Throttle(limit as usize)),
+                Some(limit @ 1..=LINES_PER_SECOND_MAX) => {
+                    rule.by.iter().try_for_each(|name| check_field("by", name, "_"))?;
+                    Ok(Self::Throttle { limit: limit as usize, by: rule.by.clone() })
+                }
                 _ => Err(format!("lines_per_second must be between 1 and {LINES_PER_SECOND_MAX}")),
             },
             RuleAction::Replace => {
@@ -137,6 +145,7 @@ fn check_keys(rule: &IngestionRule) -> Result<(), String> {
     let keys = [
         ("ratio", rule.ratio.is_some(), RuleAction::Sample),
         ("lines_per_second", rule.lines_per_second.is_some(), RuleAction::Throttle),
+        ("by", !rule.by.is_empty(), RuleAction::Throttle),
         ("regex", rule.regex.is_some(), RuleAction::Replace),
         ("replacement", rule.replacement.is_some(), RuleAction::Replace),
         ("fields", !rule.fields.is_empty(), RuleAction::Replace),
@@ -173,6 +182,8 @@ mod tests {
             ("name: r, action: drop, selector: '{} | json'", "selector '{} | json': only line filters"),
             ("name: r, action: drop, selector: '{} | a > 1'", "selector '{} | a > 1': only line filters"),
             ("name: r, action: drop, selector: '{}', regex: x", "regex needs the action replace"),
+            ("name: r, action: sample, ratio: 1, by: [a]", "by needs the action throttle"),
+            ("name: r, action: throttle, lines_per_second: 1, by: [k8s.pod]", "by: write 'k8s.pod' as queries show it"),
             ("name: r, action: sample", "ratio must be between 0 and 1"),
             ("name: r, action: sample, ratio: 10", "ratio must be between 0 and 1"),
             ("name: r, action: sample, ratio: .nan", "ratio must be between 0 and 1"),

@@ -1,4 +1,4 @@
-//! Throttling: keeps the first lines of each stream and second.
+//! Throttling: keeps the first lines of each second, of each stream or group of streams.
 //!
 //! A line belongs to the second of its timestamp, so a backlog loses no more lines than it would have lost live. Kept
 //! lines are remembered rather than counted, so a retry keeps them again and uses up nothing.

@@ -27,6 +27,9 @@ pub struct IngestionRule {
     /// `throttle` keeps this many lines of each stream per second, at most `100000`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lines_per_second: Option<u32>,
+    /// Default none. `throttle` counts the lines of all streams together that have the same values of these labels.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub by: Vec<String>,
     /// `replace` replaces every match of this regular expression. With `fields`, omit it to replace whole values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub regex: Option<String>,

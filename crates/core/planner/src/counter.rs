@@ -78,7 +78,8 @@ pub(crate) fn divide(table: &dyn StreamTable, slice: &Slice, need: Need<'_>) -> 
     let streams = table.streams();
     // The matchers on the level apply only to the streams that have demoted it, so these need classes of their own.
     let tested = need.level_matchers().next().map(Matcher::name);
-    let mut classes = Classes(need.labels().map(|used| streams.grouping(used.iter().map(|name| &**name).chain(tested))));
+    let mut classes =
+        Classes(need.labels().map(|used| streams.grouping(used.iter().map(|name| &**name).chain(tested))));
     let extent = slice.extent(table);
     let mut steps = Steps::new(need, &slice.times);
     let of_all = steps.fate(extent);

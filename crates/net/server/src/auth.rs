@@ -2,7 +2,7 @@
 //!
 //! 1. `login` finds the user in the headers, or gives a `denial`. `passwords` and `provider` verify passwords and JWTs, and
 //!    cache the `recent` ones. `source` loads users and keys, and `resource` tells assistants where to sign in.
-//! 2. This file checks the user's permissions against the route.
+//! 2. This file checks the user's permissions against the route, after `wildcard` has replaced `*` by tenants.
 //! 3. `tenant` gives handlers the tenants that the request may access, and `lease` tells live tails when that access ends.
 //! 4. `audit` logs the request.
 
@@ -18,6 +18,7 @@ mod source;
 mod tenant;
 #[cfg(test)]
 mod tests;
+mod wildcard;
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -38,6 +39,7 @@ pub use self::{
     login::{Logins, RULER_TOKEN, RulerToken, Rulers},
     source::verify_auth,
     tenant::{Bounded, ORG_ID, Queryable, Tenant, Tenants},
+    wildcard::{AllTenants, ListTenants},
 };
 use self::{denial::Denial, login::Login};
 pub(crate) use self::{
@@ -59,14 +61,24 @@ pub(crate) struct Guard {
     pub(crate) has_page: bool,
     /// `None` without an identity provider.
     pub(crate) resource: Option<Arc<Resource>>,
+    /// `None` unless `*` stands for all tenants.
+    pub(crate) list_tenants: Option<ListTenants>,
 }
 
 /// Attaches a [`Grant`] to the request and passes it on, or rejects it.
 pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, next: Next) -> Response {
-    let Some(logins) = &guard.logins else { return next.run(request).await };
+    if guard.logins.is_none() && guard.list_tenants.is_none() {
+        return next.run(request).await;
+    }
     let (mut parts, body) = request.into_parts();
     let matched = parts.extensions.get::<MatchedPath>().cloned();
     let route = matched.as_ref().map(|path| path.as_str().strip_prefix(&*guard.prefix).unwrap_or(path.as_str()));
+    let Some(logins) = &guard.logins else {
+        return match wildcard::expand(guard.list_tenants.as_ref(), route, None, &mut parts).await {
+            Ok(()) => next.run(Request::from_parts(parts, body)).await,
+            Err(error) => error.into_response(),
+        };
+    };
     // An unmatched path needs only a login. Its response is 404, or 503 during startup.
     let Some(need) = route.map_or(Some(Requirement::Login), |route| Requirement::of(route, guard.has_page)) else {
         return forbidden("no right is stated for this route, so no user has it").into_response();
@@ -88,7 +100,9 @@ pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, nex
             return response;
         }
     };
-    let grant = guard.grant(&login, need, &parts.headers);
+    let expanded = wildcard::expand(guard.list_tenants.as_ref(), route, Some(&login.user), &mut parts).await;
+    let grant =
+        expanded.and_then(|()| guard.grant(&login, need, &parts.headers).inspect_err(|_| logins.count("forbidden")));
     let line = audit::Line::begin(&login, client, need, &grant, &parts).map(audit::AuditLine::new);
     let response = match grant {
         Ok(grant) => {
@@ -103,10 +117,7 @@ pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, nex
             }
             next.run(Request::from_parts(parts, body)).await
         }
-        Err(refusal) => {
-            logins.count("forbidden");
-            refusal.into_response()
-        }
+        Err(refusal) => refusal.into_response(),
     };
     if let Some(line) = &line {
         line.set_status(response.status());

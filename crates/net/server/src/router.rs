@@ -45,6 +45,7 @@ pub(crate) fn http_router(
     links: &[(&'static str, &'static str)],
     overview: Option<admin::Overview>,
     home: Option<MethodRouter>,
+    list_tenants: Option<auth::ListTenants>,
 ) -> Router {
     let has_page = home.is_some();
     let admin = Admin { parts: Arc::clone(parts), links: links.to_vec(), overview };
@@ -69,7 +70,8 @@ pub(crate) fn http_router(
     let state = Instrument::new(parts.metrics.clone(), prefix);
     let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
     let resource = Resource::of(&parts.config).map(Arc::new);
-    let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: prefix.into(), has_page, resource };
+    let guard =
+        Guard { logins, tenants: Arc::clone(&tenants), prefix: prefix.into(), has_page, resource, list_tenants };
     let routing =
         PortRouting { has_admin_port: parts.config.server.admin_listen_port != 0, prefix: prefix.into(), has_page };
     let bodies = BodyMemory { memory: parts.memory.clone(), tenants: Arc::clone(&tenants), prefix: prefix.into() };
@@ -93,7 +95,14 @@ pub(crate) fn http_router(
 /// Adds the logins, permissions, tenants and timeouts of the HTTP port to the gRPC `calls` of external clients.
 pub(crate) fn guard_external(parts: &ServerParts, logins: Option<Arc<Logins>>, calls: Router) -> Router {
     let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
-    let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: "".into(), has_page: false, resource: None };
+    let guard = Guard {
+        logins,
+        tenants: Arc::clone(&tenants),
+        prefix: "".into(),
+        has_page: false,
+        resource: None,
+        list_tenants: None,
+    };
     let bodies = BodyMemory { memory: parts.memory.clone(), tenants: Arc::clone(&tenants), prefix: "".into() };
     calls.layer((
         middleware::from_fn(grpc_error::middleware),

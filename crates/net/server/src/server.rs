@@ -34,6 +34,8 @@ pub struct Mount {
     pub overview: Option<crate::Overview>,
     /// Handler of `/`. Without one, `/` shows the same page as `/status`.
     pub home: Option<MethodRouter>,
+    /// With this, `X-Scope-OrgID: *` stands for all tenants in queries.
+    pub list_tenants: Option<crate::ListTenants>,
 }
 
 /// Failure to open the ports.
@@ -109,7 +111,7 @@ impl Server {
         let logins = logins.await.map_err(ServerError::Auth)?;
         let (health, _) = tonic_health::server::health_reporter();
         let starting = Router::new().fallback(|| async { ApiError::unavailable("starting", Duration::from_secs(1)) });
-        let starting = http_router(&parts, logins.clone(), starting, &[], None, None);
+        let starting = http_router(&parts, logins.clone(), starting, &[], None, None, None);
         let http_routes = SharedRouter::new(starting.clone());
         let grpc_starting =
             Router::new().fallback(|| async { tonic::Status::unavailable("starting").into_http::<axum::body::Body>() });
@@ -201,7 +203,7 @@ impl Server {
 
     /// Installs the routes of the services. The process is not ready before this call.
     pub async fn mount(&mut self, mount: Mount) {
-        let Mount { http, mut grpc, external_grpc, links, overview, home } = mount;
+        let Mount { http, mut grpc, external_grpc, links, overview, home, list_tenants } = mount;
         let (health, service) = tonic_health::server::health_reporter();
         health.set_service_status("", ServingStatus::Serving).await;
         self.health = health;
@@ -212,7 +214,7 @@ impl Server {
         }
         self.grpc_routes.set(self.identity.guard_grpc(grpc_router(&self.parts, grpc.routes(), external)));
         let http = http.fallback(|| async { ApiError::not_found() });
-        let http = http_router(&self.parts, self.logins.clone(), http, &links, overview, home);
+        let http = http_router(&self.parts, self.logins.clone(), http, &links, overview, home, list_tenants);
         if let Some((_, routes)) = &self.admin {
             routes.set(admin_port::router(http.clone()));
         }

@@ -1184,6 +1184,9 @@ pub struct TenantsRequest {
     /// Version of the list that the caller has, or 0.
     #[prost(fixed64, tag = "1")]
     pub known_version: u64,
+    /// Asks for `names`. The list then promises nothing about later pushes.
+    #[prost(bool, tag = "2")]
+    pub wants_names: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TenantList {
@@ -1198,6 +1201,9 @@ pub struct TenantList {
     /// False while the ingester has rows from before its start, which may belong to any tenant.
     #[prost(bool, tag = "4")]
     pub is_complete: bool,
+    /// In place of `tenants`, if they were asked for.
+    #[prost(string, repeated, tag = "5")]
+    pub names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TailRequest {
@@ -2177,7 +2183,7 @@ pub mod ingester_server {
     }
 }
 /// Gateways without List ignore these fields.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StoredRequest {
     /// Empty for all tenants.
     #[prost(string, tag = "1")]
@@ -2187,6 +2193,9 @@ pub struct StoredRequest {
     pub from_ns: ::core::option::Option<i64>,
     #[prost(int64, optional, tag = "3")]
     pub to_ns: ::core::option::Option<i64>,
+    /// Log positions that the sums must include.
+    #[prost(message, optional, tag = "4")]
+    pub need: ::core::option::Option<CommitVector>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct UsageBatch {

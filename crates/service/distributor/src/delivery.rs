@@ -80,9 +80,7 @@ impl Delivery {
             None => None,
         };
         let view = self.ingesters(&sender.tenant, limits);
-        // Backlog is paced by the time that the ingesters take, so it must not wait for anything else.
-        let may_wait = permit.is_none();
-        let stored = self.combiner.replicate(&view, &sender.tenant, prepared.number, prepared.batches, may_wait).await;
+        let stored = self.combiner.replicate(&view, &sender.tenant, prepared.number, prepared.batches).await;
         if let Some(permit) = permit {
             permit.finish(matches!(stored, Err(ReplicateError::Quorum(_) | ReplicateError::Busy)));
         }

@@ -94,9 +94,14 @@ impl Pass<'_> {
         match &rule.action {
             Action::Drop => {}
             Action::Sample(ratio) => selected.retain(|&index| !edited.line_id(rule, index).is_in_sample(*ratio)),
-            Action::Throttle(limit) => {
+            Action::Throttle { limit, by } => {
                 // Hashing is the larger part of the work, and needs no lock.
-                let ids: Vec<(usize, LineId)> = selected.iter().map(|&i| (i, edited.line_id(rule, i))).collect();
+                let group = (!by.is_empty()).then(|| LineId::group(&rule.name, &edited.labels, by));
+                let id = |index| match group {
+                    Some(group) => edited.line_id(rule, index).in_group(group, edited.stream.entries[index].timestamp),
+                    None => edited.line_id(rule, index),
+                };
+                let ids: Vec<(usize, LineId)> = selected.iter().map(|&index| (index, id(index))).collect();
                 let mut throttle = self.throttle.lock();
                 let excess = ids.into_iter().filter(|&(_, id)| !throttle.keeps(id, *limit, &mut self.repeats));
                 selected = excess.map(|(index, _)| index).collect();

@@ -131,7 +131,10 @@ impl IndexGateway {
         let tenant = (!request.tenant.is_empty()).then(|| TenantId::new(&request.tenant));
         let tenant = tenant.transpose().map_err(|error| RpcError::Invalid(error.to_string()))?;
         let range = Timestamp(request.from_ns.unwrap_or(i64::MIN))..Timestamp(request.to_ns.unwrap_or(i64::MAX));
-        let tenants = self.shard()?.usage(tenant.as_ref(), &range).await.map_err(rpc_error)?.into_iter();
+        let need = request.need.as_ref().map(CommitVector::try_from).transpose()?.unwrap_or_default();
+        let shard = self.shard()?;
+        shard.cover(&need).await.map_err(rpc_error)?;
+        let tenants = shard.usage(tenant.as_ref(), &range).await.map_err(rpc_error)?.into_iter();
         Ok(tenants
             .map(|(id, sum)| pb::TenantStored {
                 tenant: id.to_string(),

@@ -26,6 +26,7 @@ struct State {
 }
 
 struct Listed {
+    name: TenantId,
     last_push_ms: u64,
     /// End of the last lease on a list without the tenant.
     absent_until: Option<Instant>,
@@ -39,7 +40,7 @@ impl TenantList {
 
     /// Lists `tenant`, and waits until its rows may be stored.
     pub(crate) async fn add(&self, tenant: &TenantId, now_ms: i64) {
-        let absent_until = self.0.lock().add(tenant_key(tenant.as_str()), now_ms.unsigned_abs());
+        let absent_until = self.0.lock().add(tenant, now_ms.unsigned_abs());
         if let Some(until) = absent_until.filter(|until| *until > Instant::now()) {
             tokio::time::sleep_until(until).await;
         }
@@ -63,15 +64,28 @@ impl TenantList {
             state.leased_until = Some(Instant::now() + TENANT_LIST_LEASE);
         }
         let tenants = if known_version == state.version { Vec::new() } else { state.tenants.keys().copied().collect() };
-        pb::TenantList { need: None, version: state.version, tenants, is_complete: state.is_complete }
+        pb::TenantList {
+            need: None,
+            version: state.version,
+            tenants,
+            is_complete: state.is_complete,
+            names: Vec::new(),
+        }
+    }
+
+    /// Returns the names of the tenants, without a lease. The caller adds the commit vector, as for [`Self::lease`].
+    pub(crate) fn names(&self) -> pb::TenantList {
+        let state = self.0.lock();
+        let names = state.tenants.values().map(|listed| listed.name.to_string()).collect();
+        pb::TenantList { names, is_complete: state.is_complete, ..Default::default() }
     }
 }
 
 impl State {
-    fn add(&mut self, key: u64, now_ms: u64) -> Option<Instant> {
-        let listed = self.tenants.entry(key).or_insert_with(|| {
+    fn add(&mut self, tenant: &TenantId, now_ms: u64) -> Option<Instant> {
+        let listed = self.tenants.entry(tenant_key(tenant.as_str())).or_insert_with(|| {
             self.version += 1;
-            Listed { last_push_ms: now_ms, absent_until: self.leased_until }
+            Listed { name: tenant.clone(), last_push_ms: now_ms, absent_until: self.leased_until }
         });
         listed.last_push_ms = listed.last_push_ms.max(now_ms);
         listed.absent_until

@@ -98,7 +98,8 @@ impl TenantLists {
 /// Makes the call that `slot` has noted at `asked_at`.
 async fn renew(slot: watch::Sender<Known>, client: Arc<dyn IngesterApi>, asked_at: Instant) {
     let known_version = slot.borrow().list.as_ref().map_or(0, |list| list.version);
-    let response = timeout(CALL_TIMEOUT, client.tenants(pb::TenantsRequest { known_version })).await;
+    let response =
+        timeout(CALL_TIMEOUT, client.tenants(pb::TenantsRequest { known_version, wants_names: false })).await;
     let list = response.ok().and_then(Result::ok);
     slot.send_modify(|known| {
         let has_failed = list.and_then(|list| known.accept(list, asked_at)).is_none();

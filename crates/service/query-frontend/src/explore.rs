@@ -17,6 +17,8 @@ pub(crate) use contrast::{Contrast, ContrastRequest, run_contrast};
 pub(crate) use detected::{Detected, detect_fields, detected_labels};
 pub(crate) use patterns::{PatternSeries, Patterns, costly_patterns, find_patterns};
 pub(crate) use reasons::Inquiry;
-pub(crate) use streams::{StreamSizes, count_index_stats, list_all_values, list_labels, list_streams};
+pub(crate) use streams::{
+    StreamSizes, count_index_stats, list_all_values, list_labels, list_labels_or_metadata, list_streams,
+};
 pub(crate) use usage::{UsageRequest, report_usage, report_usage_of_tenants, usage_body};
 pub(crate) use volume::{VOLUME_SERIES_MAX, VolumeRequest, run_volume_query};

@@ -4,11 +4,13 @@
 //! 2. [`endpoints`] parses and checks the query, and runs it. [`grafana`] adjusts the requests that Grafana derives.
 //! 3. [`response`] encodes the body, [`explain`] describes the execution, and [`sending`] streams it to the client.
 //!
-//! [`running`] is the page that lists and cancels queries. [`tail`] proxies live tails to a querier.
+//! [`running`] is the page that lists and cancels queries, and [`query_log`] logs slow and failed ones.
+//! [`tail`] proxies live tails to a querier.
 
 mod endpoints;
 mod explain;
 mod grafana;
+mod query_log;
 mod response;
 mod routes;
 mod running;

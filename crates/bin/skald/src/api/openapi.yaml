@@ -31,7 +31,7 @@ security: [{tenant: []}, {}, {basic: []}, {bearer: []}, {basic: [], tenant: []},
 
 components:
   securitySchemes:
-    tenant: {type: apiKey, in: header, name: X-Scope-OrgID, description: "The tenant; queries may name several as `a|b` with `querier.multi_tenant_queries_enabled`."}
+    tenant: {type: apiKey, in: header, name: X-Scope-OrgID, description: "The tenant; queries may name several as `a|b` with `querier.multi_tenant_queries_enabled`, and all as `*` with `querier.multi_tenant_wildcard_enabled`."}
     basic: {type: http, scheme: basic, description: "A user name from `auth.users_file`, with its password or one of its tokens."}
     bearer: {type: http, scheme: bearer, description: "A token from `auth.users_file`, or a JWT accepted by `auth.jwt`."}
   parameters:
@@ -650,6 +650,14 @@ paths:
       x-roles: [query-frontend]
       x-form: true
       responses: {"200": {description: "The tenant's limits, and the supported Drilldown features.", content: {application/json: {}}}}
+      x-examples: [{params: {}, status: 200}]
+  /config/tenant/v1/limits:
+    x-needs: query
+    get:
+      tags: [Labels and fields]
+      summary: Get the tenant's limits
+      x-roles: [query-frontend]
+      responses: {"200": {description: "A fixed list of the tenant's limits on pushes, queries and rules, as YAML. It has no receivers, ingestion rules or blocked queries.", content: {text/plain: {}}}}
       x-examples: [{params: {}, status: 200}]
   /api/prom/query:
     x-needs: query

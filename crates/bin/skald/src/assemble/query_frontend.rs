@@ -10,7 +10,7 @@ use skald_monitor::{Dependency, Work};
 use skald_query_frontend::{QueryFrontend, QueryFrontendParts};
 use skald_server::Workers;
 
-use crate::{process::Process, schedulers, usage};
+use crate::{all_tenants, process::Process, schedulers, usage};
 
 /// Retries of a query part after a server-side failure. As in Loki, and enough for a rollout of queriers.
 const RETRIES_MAX: u32 = 5;
@@ -60,6 +60,9 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         memory: shared.memory.clone(),
         clock: shared.clock.clone(),
     }));
+    if config.auth_enabled && config.querier.multi_tenant_wildcard_enabled {
+        process.mount.list_tenants = Some(all_tenants::lister(Arc::clone(&shared)));
+    }
     process.route(frontend.queries_router());
     process.mount.links.push(("/queries", "queries that it answers right now, each with a button to cancel it"));
     if !process.runs(Role::Querier) {

@@ -6,11 +6,11 @@ use skald_config::{Backend, Config, Role};
 use skald_server::{Markup, Metrics};
 use skald_wire::pb::TenantStored;
 
-use super::figures::{size, stored, sums_by};
+use super::figures::{size, sums_by};
 use crate::{installation::SLOW_BUILD, process::StatusRow, shared::Shared};
 
 pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>, of_roles: Vec<StatusRow>) -> Markup {
-    let stored = stored(&shared).await;
+    let stored = crate::all_tenants::stored(&shared, &Default::default()).await;
     let rows = skald_runtime::blocking(move || {
         let config = &shared.config;
         let mut rows = vec![("Health", health(&shared))];

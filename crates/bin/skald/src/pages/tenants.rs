@@ -9,7 +9,7 @@ use axum::{Router, http::HeaderMap, routing::get};
 use skald_server::{Markup, Metrics, status_page};
 
 use super::{
-    figures::{size, stored, sums_by},
+    figures::{size, sums_by},
     page,
 };
 use crate::shared::Shared;
@@ -33,7 +33,7 @@ type Stored = Result<BTreeMap<String, (u64, u64)>, String>;
 /// `/tenants`.
 pub(super) fn router(metrics: Metrics, shared: Arc<Shared>) -> Router {
     let show = move |headers: HeaderMap| async move {
-        let stored = stored(&shared).await;
+        let stored = crate::all_tenants::stored(&shared, &Default::default()).await;
         let stored: Stored = stored.map(|all| all.into_iter().map(|one| (one.tenant, (one.rows, one.bytes))).collect());
         // Encoding reads files below /proc and walks every series.
         let text = skald_runtime::blocking(move || metrics.encode()).await.unwrap_or_default();

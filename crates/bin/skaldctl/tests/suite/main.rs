@@ -4,6 +4,7 @@
 mod buckets;
 mod command_line;
 mod comparing;
+mod copying;
 mod exploring;
 mod importing;
 mod logcli;

@@ -370,7 +370,8 @@ fn filter_node(filter: &LabelFilter, origin: &Origin<'_>) -> ConditionNode {
 
 fn matcher_part(matcher: &Matcher, origin: &Origin<'_>) -> ConditionNode {
     let name = matcher.name();
-    if let Some(text) = origin.line_tests.get(name).filter(|_| matcher.op() == MatchOp::Eq && matcher.value() == "true") {
+    if let Some(text) = origin.line_tests.get(name).filter(|_| matcher.op() == MatchOp::Eq && matcher.value() == "true")
+    {
         let found = ConditionNode::Line(as_copied(&LineCondition::literal(text.as_bytes())));
         return ConditionNode::any([ConditionNode::Label(name.to_owned(), LineCondition::Always), found]);
     }

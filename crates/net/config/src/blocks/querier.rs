@@ -15,6 +15,10 @@ pub struct QuerierConfig {
     /// Default `false`. If true, a query may name several tenants, as in `X-Scope-OrgID: a|b`. Its streams then get the
     /// label `__tenant_id__`. This setting is read by query frontends.
     pub multi_tenant_queries_enabled: bool,
+    /// Default `false`. If true, a query may name several tenants, and `X-Scope-OrgID: *` queries all tenants that its user
+    /// may read. Without users, any client that can set this header reads every tenant, without having to know their names.
+    /// This setting is read by query frontends.
+    pub multi_tenant_wildcard_enabled: bool,
     /// Default `false`. If true, a query of history does not fail when too many ingesters are down. It is answered from the
     /// bucket, with a warning that it may lack lines. Rules and exports still fail. This setting is read by query frontends.
     pub history_without_ingesters: bool,
@@ -36,6 +40,7 @@ impl Default for QuerierConfig {
         Self {
             max_concurrent: 4,
             multi_tenant_queries_enabled: false,
+            multi_tenant_wildcard_enabled: false,
             history_without_ingesters: false,
             query_ingesters_within: Period(Duration::from_secs(3 * 3600)),
         }

@@ -7,7 +7,13 @@ use crate::{Config, KafkaFormat, SyslogProtocol};
 
 pub(super) fn check(found: &mut Found<'_>, config: &Config) {
     if !config.auth_enabled {
-        off!(found, "querier.", &config.querier, [multi_tenant_queries_enabled], WITHOUT_TENANTS);
+        off!(
+            found,
+            "querier.",
+            &config.querier,
+            [multi_tenant_queries_enabled, multi_tenant_wildcard_enabled],
+            WITHOUT_TENANTS
+        );
     }
     if !config.compactor.retention_enabled {
         off!(

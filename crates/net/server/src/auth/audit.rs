@@ -86,6 +86,11 @@ impl Audit {
         *self.values.lock() = values;
     }
 
+    /// Returns the recorded query, followed by the other parameters that select lines.
+    pub fn query(&self) -> String {
+        take_query(&mut self.values.lock().clone())
+    }
+
     /// Records a value that the handler acts on, and that is not in the URL. Earlier details stay.
     pub fn detail(&self, name: &'static str, value: &str) {
         let value = excerpt(value);
@@ -179,10 +184,7 @@ impl AuditLine {
 impl Drop for Line {
     fn drop(&mut self) {
         let mut values = std::mem::take(&mut *self.audit.values.lock());
-        let mut query = Vec::from_iter(values.remove("query"));
-        for name in SELECTING {
-            query.extend(values.remove(name).map(|value| format!("{name}={value}")));
-        }
+        let query = take_query(&mut values);
         let start = values.remove("start").unwrap_or_default();
         let end = values.remove("end").or_else(|| values.remove("time")).unwrap_or_default();
         let since = values.remove("since");
@@ -196,7 +198,7 @@ impl Drop for Line {
             client = self.client.map(tracing::field::display),
             method = self.method,
             path = self.path,
-            query = query.join(" "),
+            query,
             start,
             end,
             since,
@@ -207,6 +209,14 @@ impl Drop for Line {
             "audit"
         );
     }
+}
+
+fn take_query(values: &mut Values) -> String {
+    let mut query = Vec::from_iter(values.remove("query"));
+    for name in SELECTING {
+        query.extend(values.remove(name).map(|value| format!("{name}={value}")));
+    }
+    query.join(" ")
 }
 
 fn logged_name(name: &str) -> Option<&'static str> {

@@ -17,7 +17,7 @@ use crate::api::ApiError;
 pub const ORG_ID: &str = "x-scope-orgid";
 
 /// Limit on the tenants of one query. Each part of the query becomes one task per tenant.
-const TENANTS_MAX: usize = 100;
+pub(super) const TENANTS_MAX: usize = 100;
 
 /// Loki's error message.
 const MULTIPLE_IDS: &str = "multiple org IDs present";
@@ -43,7 +43,7 @@ pub(crate) struct TenantPolicy {
     fixed_tenant: Option<TenantId>,
     /// Whether a request needs a [`Grant`].
     has_users: bool,
-    /// `querier.multi_tenant_queries_enabled`
+    /// Whether a query may name several tenants.
     multi_tenant_queries: bool,
 }
 
@@ -59,7 +59,8 @@ impl TenantPolicy {
         Self {
             fixed_tenant: (!config.auth_enabled).then(fake),
             has_users: config.auth.has_users(),
-            multi_tenant_queries: config.querier.multi_tenant_queries_enabled,
+            multi_tenant_queries: config.querier.multi_tenant_queries_enabled
+                || config.querier.multi_tenant_wildcard_enabled,
         }
     }
 

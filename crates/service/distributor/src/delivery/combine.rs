@@ -86,20 +86,19 @@ impl Combiner {
         Self { replicator: Arc::new(replicator), tenants: Arc::new(tenants.into()), tasks: TaskTracker::new() }
     }
 
-    /// Like [`Replicator::replicate`]. Unless `may_wait`, the push is sent at once.
+    /// Like [`Replicator::replicate`].
     pub(super) async fn replicate(
         &self,
         view: &Arc<RingView>,
         tenant: &TenantId,
         number: u64,
         batches: Vec<PlacedBatch>,
-        may_wait: bool,
     ) -> Outcome {
         let ingesters = view.placed_count();
         let bytes_max = (ingesters * BYTES_PER_INGESTER).min(COMBINED_BYTES_MAX);
         let bytes: usize = batches.iter().map(|placed| placed.batch.bytes().len()).sum();
         let has_many_sets = ingesters > UNCOMBINED_INGESTERS_MAX.max(view.config().replication_factor);
-        if !may_wait || !has_many_sets || bytes >= bytes_max {
+        if !has_many_sets || bytes >= bytes_max {
             return self.replicator.replicate(view, tenant, number, batches).await;
         }
         let (_under_way, expects_more) = self.begin(tenant);

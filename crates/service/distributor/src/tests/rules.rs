@@ -92,6 +92,32 @@ async fn a_retry_keeps_the_same_lines() {
 }
 
 #[tokio::test]
+async fn a_namespace_that_floods_from_many_pods_takes_nothing_from_another() {
+    // No pod of the flood exceeds the rule's limit, and all of them write the same lines.
+    let batch = |number: i64| {
+        let stream = |namespace, pod: i64| {
+            let values: Vec<_> =
+                (0..5).map(|line| json!([(NOW + number * 5 + line).to_string(), "x".repeat(100)])).collect();
+            json!({"stream": {"namespace": namespace, "pod": pod.to_string()}, "values": values})
+        };
+        let flood = (0..100).map(|pod| stream("noisy", pod));
+        json!({"streams": flood.chain([stream("quiet", 0)]).collect::<Vec<_>>()}).to_string()
+    };
+    let rule = "action: throttle, lines_per_second: 50";
+    let settings = "ingestion_rate_mb: 0.0001, ingestion_burst_size_mb: 0.06";
+    let (by_stream, _) = with_rule(rule, settings).distributor();
+    assert_eq!([push(&by_stream, batch(0)).await.0, push(&by_stream, batch(1)).await.0], [204, 429]);
+
+    let (distributor, stored) = with_rule(&format!("{rule}, by: [namespace]"), settings).distributor();
+    for number in 0..8 {
+        assert_eq!(push(&distributor, batch(number)).await.0, 204);
+    }
+    let rows = stored_rows(&distributor, &stored).await;
+    let count = |namespace| rows.iter().filter(|row| row.contains(namespace)).count();
+    assert_eq!([count("noisy"), count("quiet")], [50, 40]);
+}
+
+#[tokio::test]
 async fn dropped_lines_are_counted_by_rule_and_not_against_limits() {
     let rules = r#"action: drop, selector: '{} |= "noise"'}, {name: s, action: replace, regex: y, replacement: z"#;
     let settings = "ingestion_burst_size_mb: 0.000005, per_stream_rate_limit_burst: 10B";

@@ -36,7 +36,7 @@ async fn every_section_counts_once_wherever_the_catalog_names_it() {
         gateway.opened().await;
         assert_eq!(gateway.stored(pb::StoredRequest::default()).await.unwrap(), expect, "{memory} bytes of memory");
         for (to_ns, expect) in [(flushed[1].tmax.0 + 1, &expect[1..]), (flushed[1].tmin.0, &expect[..0])] {
-            let request = pb::StoredRequest { tenant: "u".into(), from_ns: None, to_ns: Some(to_ns) };
+            let request = pb::StoredRequest { tenant: "u".into(), to_ns: Some(to_ns), ..Default::default() };
             assert_eq!(gateway.stored(request).await.unwrap(), expect);
         }
         gateway.shutdown().await;

@@ -72,7 +72,8 @@ impl IngesterApi for Ingester {
 
     async fn tenants(&self, request: pb::TenantsRequest) -> Result<pb::TenantList, RpcError> {
         self.shared.integrity.admit_read().await?;
-        let list = self.shared.tenant_list.lease(request.known_version);
+        let tenants = &self.shared.tenant_list;
+        let list = if request.wants_names { tenants.names() } else { tenants.lease(request.known_version) };
         let mut need = self.shared.replication.need();
         need.merge(&self.shared.tables.snapshot().need);
         Ok(pb::TenantList { need: Some((&need).into()), ..list })

@@ -78,20 +78,40 @@ pub(crate) async fn count_index_stats(
     dispatcher.work(move || Ok(IndexStats::of(outcomes))).await
 }
 
-/// Returns the sorted values of the label `name` in the matching streams, or all label names if `name` is empty. If no
-/// stream has that label, returns the values of its structured metadata. A list that was cut comes with a warning.
+/// Returns the sorted values of the label `name` in the matching streams, or all label names if `name` is empty.
 pub(crate) async fn list_labels(
+    dispatcher: &Dispatcher,
+    request: &RequestContext,
+    parameters: &StreamsRequest,
+    name: &str,
+) -> Result<Vec<String>, QueryError> {
+    Ok(list_labels_with_warning(dispatcher, request, parameters, name).await?.0)
+}
+
+/// Like [`list_labels`]. If no stream has the label, returns the values of the structured metadata of that name. A list that
+/// was cut comes with a warning.
+pub(crate) async fn list_labels_or_metadata(
+    dispatcher: &Dispatcher,
+    request: &RequestContext,
+    parameters: &StreamsRequest,
+    name: &str,
+) -> Result<(Vec<String>, Option<String>), QueryError> {
+    // Only the answers of all tasks and tenants together show that no stream has the label.
+    let listed = list_labels_with_warning(dispatcher, request, parameters, name).await?;
+    let may_be_metadata = is_label_name(name) && !name.starts_with("__") && request.limits.list_metadata_values;
+    if may_be_metadata && listed.0.is_empty() {
+        return list_metadata_values(dispatcher, request, parameters, name).await;
+    }
+    Ok(listed)
+}
+
+async fn list_labels_with_warning(
     dispatcher: &Dispatcher,
     request: &RequestContext,
     parameters: &StreamsRequest,
     name: &str,
 ) -> Result<(Vec<String>, Option<String>), QueryError> {
     let outcomes = run_listings(dispatcher, request, selections(parameters, &Listing::labels(name.to_owned()))).await?;
-    // Only the answers of all tasks and tenants together show that no stream has the label.
-    let may_be_metadata = is_label_name(name) && !name.starts_with("__") && request.limits.list_metadata_values;
-    if may_be_metadata && outcomes.iter().all(|outcome| outcome.labels.is_empty()) {
-        return list_metadata_values(dispatcher, request, parameters, name).await;
-    }
     let warning = outcomes.iter().any(|outcome| outcome.is_cut).then(|| too_many_values(name));
     let mut texts = LabelTexts::of(name);
     dispatcher

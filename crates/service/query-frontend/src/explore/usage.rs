@@ -256,6 +256,7 @@ fn stored_request(tenant: &str, hours: &Range<i64>) -> pb::StoredRequest {
         tenant: tenant.to_owned(),
         from_ns: Some(hours.start * HOUR_NS),
         to_ns: Some(hours.end * HOUR_NS),
+        need: None,
     }
 }
 

@@ -6,6 +6,7 @@
 mod contrast;
 mod detected;
 mod legacy;
+mod limits;
 mod metadata;
 mod metric;
 mod patterns;
@@ -17,8 +18,9 @@ use skald_http_formats::json;
 use crate::merge::Stats;
 
 pub(crate) use contrast::contrast_body;
-pub(crate) use detected::{detected_fields_body, detected_labels_body, detected_values_body, drilldown_limits_body};
+pub(crate) use detected::{detected_fields_body, detected_labels_body, detected_values_body};
 pub(crate) use legacy::{legacy_labels_body, legacy_streams_body};
+pub(crate) use limits::{drilldown_limits_body, tenant_limits_body};
 pub(crate) use metadata::{format_query_body, index_stats_body, labels_body, series_body};
 pub(crate) use metric::{matrix_body, scalar_body, vector_body, volume_body};
 pub(crate) use patterns::patterns_body;

@@ -14,21 +14,23 @@ use axum::{
     routing::{MethodRouter, get},
 };
 use bytes::Bytes;
-use skald_access::User;
+use skald_access::{Bound, User};
 use skald_config::LimitsHandle;
 use skald_http_formats::{NO_OPTIMIZATIONS, WARNING, params::Params};
 use skald_logql::{Budget, Optimizations};
 use skald_memory::{Memory, Part, Shortage};
-use skald_model::Timestamp;
+use skald_model::{TenantId, Timestamp};
 use skald_runtime::Clock;
 use skald_server::{
-    ApiError, Audit, AuditLine, FORM_BYTES_MAX, Lease, Rulers, Tenants, current_request_id, is_long_get,
-    wants_categorized_labels,
+    AllTenants, ApiError, Audit, AuditLine, Bounded, FORM_BYTES_MAX, Lease, Rulers, Tenants, current_request_id,
+    is_long_get, wants_categorized_labels,
 };
 use tokio::sync::Semaphore;
 
 use super::{
     endpoints::{self, Call, Endpoint},
+    query_log::QueryLine,
+    response::tenant_limits_body,
     running::{Listed, Running},
     sending::ResponseBody,
 };
@@ -73,6 +75,7 @@ pub(crate) fn router(shared: Arc<RouteState>) -> Router {
         .route("/loki/api/v1/detected_fields", read(Endpoint::DetectedFields))
         .route("/loki/api/v1/detected_field/{name}/values", read_named(Endpoint::DetectedFieldValues))
         .route("/loki/api/v1/drilldown-limits", read(Endpoint::DrilldownLimits))
+        .route("/config/tenant/v1/limits", get(tenant_limits))
         .route("/loki/api/v1/patterns", read(Endpoint::Patterns))
         .route("/loki/api/v1/contrast", read(Endpoint::Contrast))
         .route("/loki/api/v1/index/volume", read(Endpoint::Volume))
@@ -91,7 +94,7 @@ pub(crate) fn router(shared: Arc<RouteState>) -> Router {
 fn read(endpoint: Endpoint) -> MethodRouter<Arc<RouteState>> {
     let handler = move |State(shared): App, Tenants(tenants): Tenants, request: HttpRequest<Body>| {
         let endpoint = endpoint.clone();
-        async move { serve(shared, Scope::new(tenants), endpoint, request).await }
+        async move { serve(shared, scope(tenants, &request), endpoint, request).await }
     };
     get(handler.clone()).post(handler)
 }
@@ -101,9 +104,14 @@ fn read_named(endpoint: fn(String) -> Endpoint) -> MethodRouter<Arc<RouteState>>
                         Tenants(tenants): Tenants,
                         Path(name): Path<String>,
                         request: HttpRequest<Body>| async move {
-        serve(shared, Scope::new(tenants), endpoint(name), request).await
+        serve(shared, scope(tenants, &request), endpoint(name), request).await
     };
     get(handler).post(handler)
+}
+
+fn scope(tenants: Vec<(TenantId, Bound)>, request: &HttpRequest<Body>) -> Scope {
+    // A dashboard for all tenants selects and groups by the tenant's label, also when its user may read only one.
+    if request.extensions().get::<AllTenants>().is_some() { Scope::labelled(tenants) } else { Scope::new(tenants) }
 }
 
 async fn serve(shared: Arc<RouteState>, scope: Scope, endpoint: Endpoint, request: HttpRequest<Body>) -> Response {
@@ -141,8 +149,8 @@ async fn serve_inner(
 ) -> Result<Response, QueryError> {
     let (parts, body) = request.into_parts();
     let params = params(&parts.method, &parts.headers, parts.uri.query(), body).await?;
-    let audit = parts.extensions.get::<Audit>();
-    audit.iter().for_each(|audit| audit.note(params.iter()));
+    let audit = parts.extensions.get::<Audit>().cloned().unwrap_or_default();
+    audit.note(params.iter());
     let mut limits = scope.limits(&shared.limits);
     let caller = Arc::new(Caller::of(&parts, &scope, &shared.rulers, &mut limits)?);
     let query_timeout = limits.query_timeout;
@@ -151,7 +159,9 @@ async fn serve_inner(
     let memory = Budget::within(shared.memory.share(Part::Queries), u64::MAX);
     let cache_control = parts.headers.get(header::CACHE_CONTROL).and_then(|v| v.to_str().ok()).unwrap_or("");
     let (now_ns, omissions) = (shared.clock.now_ns(), Omissions::default());
-    let history_age = if caller.needs_all_lines() { None } else { shared.history_age };
+    let needs_all_lines = caller.needs_all_lines() || matches!(endpoint, Endpoint::Export);
+    let history_age = if needs_all_lines { None } else { shared.history_age };
+    let range = named_range(&endpoint, &params, now_ns);
     let call = Call {
         request: RequestContext {
             query_ns: 0,
@@ -170,30 +180,31 @@ async fn serve_inner(
             own_series_max: None,
             has_old_querier: Arc::default(),
             omissions: omissions.clone(),
-            history_before_ns: history_age.and_then(|age| end_of_history(age, &endpoint, &params, now_ns)),
+            history_before_ns: history_age.zip(range).and_then(|(age, range)| end_of_history(age, range.1, now_ns)),
             memory: memory.clone(),
-            bytes_read: audit.map_or_else(Arc::default, |audit| Arc::clone(&audit.bytes)),
+            bytes_read: Arc::clone(&audit.bytes),
         },
         params,
         now_ns,
         categorize: wants_categorized_labels(&parts.headers),
         is_drilldown: largest::is_drilldown(&parts.headers),
     };
-    let (id, tenant) = (call.request.id.clone(), scope.name());
+    let tenant = scope.name();
     let user = parts.extensions.get::<Arc<User>>().map(|user| user.name());
     shared.metadata_bounds.check(user.unwrap_or_default(), &scope, &shared.limits);
     let bytes_read = Arc::clone(&call.request.bytes_read);
     let listed = shared.running.list(&tenant, user, parts.uri.path(), call.params.get("query"), &bytes_read);
-    let started = Instant::now();
-    let active = Active { shared: shared.clone(), scope, listed };
-    let handling = endpoints::handle(shared.engine.clone(), endpoint.clone(), call);
+    let slow_after = shared.log_queries_longer_than;
+    let line = QueryLine::begin(slow_after, endpoint.clone(), (&tenant, user), range, audit, &parts.headers);
+    let mut active = Active { shared: shared.clone(), scope, listed, line };
+    let handling = endpoints::handle(shared.engine.clone(), endpoint, call);
     let result = tokio::select! {
         result = tokio::time::timeout(timeout, handling) => result.unwrap_or_else(|_| Err(QueryError::timed_out())),
         error = active.listed.cancelled() => Err(error),
         shortage = out_of_memory(&memory) => Err(QueryError::busy(shortage.to_string())),
     };
     let result = result.map_err(|error| caller.explain(error.after(query_timeout)));
-    log(shared.log_queries_longer_than, &endpoint, &id, &tenant, started.elapsed(), &result);
+    active.line.set_result(&result);
     let (body, warnings) = (result?, omissions.warnings());
     let headers = if let ResponseBody::Export(_, export) = &body { Some(export.format.headers()) } else { None };
     let interrupted = active.interrupted(parts.extensions.get::<Lease>().cloned().unwrap_or_default());
@@ -214,23 +225,27 @@ async fn serve_inner(
     Ok(response)
 }
 
+/// Returns the time range that a request names, unless its parameters are invalid.
+fn named_range(endpoint: &Endpoint, params: &Params, now_ns: i64) -> Option<(i64, i64)> {
+    match endpoint {
+        Endpoint::Query => InstantRequest::parse(params, now_ns).ok().map(|it| (it.time_ns, it.time_ns)),
+        _ => time_range(params, now_ns).ok(),
+    }
+}
+
 /// Returns the time that is `age` ago, if the request's range ends before it and may be answered without the ingesters.
 /// Queriers check each task against that time, because offsets and baselines can reach beyond the range.
-fn end_of_history(age: Duration, endpoint: &Endpoint, params: &Params, now_ns: i64) -> Option<i64> {
-    let end_ns = match endpoint {
-        Endpoint::Export => return None,
-        Endpoint::Query => InstantRequest::parse(params, now_ns).ok()?.time_ns,
-        _ => time_range(params, now_ns).ok()?.1,
-    };
+fn end_of_history(age: Duration, end_ns: i64, now_ns: i64) -> Option<i64> {
     let before = Timestamp(now_ns).earlier_by(age);
     (end_ns < before.0).then_some(before.0)
 }
 
-/// Guard that keeps a request listed, and counts it at its end. That of an export outlives the handler.
+/// Guard that keeps a request listed, and counts and logs it at its end. The guard of an export outlives the handler.
 struct Active {
     shared: Arc<RouteState>,
     scope: Scope,
     listed: Listed,
+    line: QueryLine,
 }
 
 impl Active {
@@ -256,26 +271,6 @@ async fn out_of_memory(memory: &Budget) -> Shortage {
     match memory.share() {
         Some(share) => share.ended().await,
         None => std::future::pending().await,
-    }
-}
-
-fn log(
-    slow_after: Duration,
-    endpoint: &Endpoint,
-    request_id: &str,
-    tenant: &str,
-    took: Duration,
-    result: &Result<ResponseBody, QueryError>,
-) {
-    let ms = took.as_millis() as u64;
-    match result {
-        Err(error) if error.status >= 500 => {
-            tracing::error!(?endpoint, request_id, %tenant, ms, status = error.status, %error, "query failed");
-        }
-        _ if !slow_after.is_zero() && took >= slow_after => {
-            tracing::info!(?endpoint, request_id, %tenant, ms, "slow query");
-        }
-        _ => tracing::debug!(?endpoint, request_id, %tenant, ms, "query"),
     }
 }
 
@@ -324,6 +319,10 @@ async fn format_query(State(shared): App, request: HttpRequest<Body>) -> Respons
         Ok((status, body)) => json(StatusCode::from_u16(status).unwrap_or(StatusCode::OK), body),
         Err(error) => rejection(error).into_response(),
     }
+}
+
+async fn tenant_limits(State(shared): App, Bounded(tenant, _): Bounded) -> String {
+    tenant_limits_body(&shared.limits.for_tenant(&tenant))
 }
 
 async fn usage_of_tenants(State(shared): App, uri: axum::http::Uri) -> Result<Response, ApiError> {

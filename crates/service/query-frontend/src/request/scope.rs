@@ -24,7 +24,10 @@ const REWRITTEN_MAX: usize = 16;
 
 /// The tenants of a request, in order. Never empty.
 #[derive(Clone)]
-pub(crate) struct Scope(Arc<[TenantScope]>);
+pub(crate) struct Scope {
+    sources: Arc<[TenantScope]>,
+    is_multi_tenant: bool,
+}
 
 /// One tenant of a request.
 pub(crate) struct TenantScope {
@@ -46,36 +49,41 @@ pub(crate) struct Rewritten {
 
 impl Scope {
     pub(crate) fn new(tenants: Vec<(TenantId, Bound)>) -> Self {
+        Self { is_multi_tenant: tenants.len() > 1, ..Self::labelled(tenants) }
+    }
+
+    /// Creates a scope whose results have the tenant's label, even if there is only one tenant.
+    pub(crate) fn labelled(tenants: Vec<(TenantId, Bound)>) -> Self {
         let sources = tenants.into_iter().map(|(tenant, bound)| TenantScope {
             tenant,
             bound,
             bytes_read: 0.into(),
             rewritten: Mutex::default(),
         });
-        Self(sources.collect())
+        Self { sources: sources.collect(), is_multi_tenant: true }
     }
 
     pub(crate) fn sources(&self) -> &[TenantScope] {
-        &self.0
+        &self.sources
     }
 
     pub(crate) fn is_multi_tenant(&self) -> bool {
-        self.0.len() > 1
+        self.is_multi_tenant
     }
 
     /// Whether any tenant has a bound.
     pub(crate) fn hides_streams(&self) -> bool {
-        self.0.iter().any(|source| !source.bound.is_open())
+        self.sources.iter().any(|source| !source.bound.is_open())
     }
 
     /// Formats the tenants as in the request header.
     pub(crate) fn name(&self) -> String {
-        self.0.iter().map(|source| source.tenant.as_str()).collect::<Vec<_>>().join("|")
+        self.sources.iter().map(|source| source.tenant.as_str()).collect::<Vec<_>>().join("|")
     }
 
     /// Formats the bound of each tenant that has one.
     pub(crate) fn bounds(&self) -> Vec<String> {
-        let bounded = self.0.iter().filter(|source| !source.bound.is_open());
+        let bounded = self.sources.iter().filter(|source| !source.bound.is_open());
         bounded.map(|source| format!("{} of {}", source.bound, source.tenant)).collect()
     }
 
@@ -83,25 +91,27 @@ impl Scope {
     /// it is prefixed with a list of tenants and bounds. No query starts with a bracket, so the two forms cannot
     /// collide.
     pub(crate) fn cached_as(&self, query: &str) -> String {
-        match &*self.0 {
-            [only] if only.bound.is_open() => query.to_owned(),
+        match &*self.sources {
+            [only] if only.bound.is_open() && !self.is_multi_tenant => query.to_owned(),
             all => {
                 let all: Vec<_> = all.iter().map(|source| (source.tenant.as_str(), source.bound.to_string())).collect();
-                format!("{all:?}{query}")
+                // A single tenant has other results with its label than without it.
+                let mark = if all.len() == 1 && self.is_multi_tenant { "[]" } else { "" };
+                format!("{mark}{all:?}{query}")
             }
         }
     }
 
     /// Returns the tenant's limits. For several tenants, each limit has its strictest value.
     pub(crate) fn limits(&self, limits: &LimitsHandle) -> Arc<Limits> {
-        let all = self.0.iter().map(|source| limits.for_tenant(&source.tenant));
+        let all = self.sources.iter().map(|source| limits.for_tenant(&source.tenant));
         all.reduce(|a, b| Arc::new(strictest(&a, &b))).expect("a request has a tenant")
     }
 
     /// Rewrites `query` for the tenant at index `source`. Returns `None` if its matchers exclude that tenant. CPU-bound
     /// unless the result is cached.
     pub(crate) fn rewrite(&self, source: usize, query: &str) -> Result<Option<Arc<Rewritten>>, QueryError> {
-        let TenantScope { tenant, bound, rewritten, .. } = &self.0[source];
+        let TenantScope { tenant, bound, rewritten, .. } = &self.sources[source];
         if let Some(cached) = rewritten.lock().get(query) {
             return Ok(cached.clone());
         }

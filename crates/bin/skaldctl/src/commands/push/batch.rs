@@ -1,16 +1,11 @@
 //! Batching of lines into push requests.
 
 use bytes::Bytes;
-use prost::Message;
 use skald_files::Entry;
 use skald_http_formats::logproto::{EntryAdapter, PushRequest, StreamAdapter};
 use skald_model::Labels;
 
-/// Target size of a request. It makes the overhead per line small, and is a fraction of the one second's worth of lines
-/// that rate limits allow as a burst.
-const BATCH_BYTES: usize = 1_000_000;
-/// Approximate overhead of an entry, so that many empty lines also fill a batch.
-const ENTRY_BYTES: usize = 16;
+use crate::pushing::{self, BATCH_BYTES, ENTRY_BYTES};
 
 /// The lines of one request.
 #[derive(Debug, Default)]
@@ -29,8 +24,8 @@ impl Batch {
     }
 
     /// The body of the request.
-    pub(super) fn snappy(&self) -> Result<Bytes, snap::Error> {
-        snap::raw::Encoder::new().compress_vec(&self.request.encode_to_vec()).map(Bytes::from)
+    pub(super) fn snappy(&self) -> anyhow::Result<Bytes> {
+        pushing::encode(&self.request)
     }
 }
 
@@ -52,10 +47,7 @@ impl Batcher {
     pub(super) fn add(&mut self, entry: Entry) -> Option<Batch> {
         let size = entry.text.len() + ENTRY_BYTES;
         let full = if self.bytes + size > BATCH_BYTES { self.take() } else { None };
-        let timestamp = prost_types::Timestamp {
-            seconds: entry.timestamp.div_euclid(1_000_000_000),
-            nanos: entry.timestamp.rem_euclid(1_000_000_000) as i32,
-        };
+        let timestamp = pushing::timestamp(entry.timestamp);
         self.bytes += size;
         self.batch.read_bytes += entry.read_bytes;
         self.batch.lines += entry.text.split('\n').count() as u64;
@@ -77,6 +69,8 @@ impl Batcher {
 
 #[cfg(test)]
 mod tests {
+    use prost::Message;
+
     use super::*;
 
     fn batcher() -> Batcher {

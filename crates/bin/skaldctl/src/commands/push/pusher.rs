@@ -1,23 +1,19 @@
 //! Sends batches one at a time, with retries, and shows the progress.
 
-use std::time::Duration;
-
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use indicatif::{ProgressBar, ProgressStyle};
-use reqwest::{Response, StatusCode, header::RETRY_AFTER};
 use skald_files::Entry;
 use skald_model::Labels;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::batch::{Batch, Batcher};
 use crate::{
-    client, notes, retry,
+    notes,
+    pushing::{self, Outcome, TRIES_MAX},
     session::Session,
     table::{self, counted},
 };
 
-/// Attempts per request. With the backoff they take about two minutes, which is longer than a server's restart.
-const TRIES_MAX: u32 = 10;
 /// A push of one stream stops after this many requests with rejected lines, since later ones would probably be rejected
 /// too. That of a folder goes on without further warnings, since its old files may be the only ones.
 const REJECTED_MAX: u64 = 10;
@@ -62,15 +58,6 @@ pub(super) struct Pusher<'a> {
     sent: Sent,
 }
 
-/// Outcome of one attempt.
-enum Outcome {
-    Stored,
-    /// Some lines were rejected and the others stored.
-    Rejected(anyhow::Error),
-    /// A transient failure, with the server's `Retry-After` if any.
-    Busy(anyhow::Error, Option<Duration>),
-}
-
 impl<'a> Pusher<'a> {
     pub(super) fn new(session: &'a Session, total: Option<u64>) -> Self {
         Self {
@@ -108,32 +95,22 @@ impl<'a> Pusher<'a> {
     }
 
     async fn push(&mut self, batch: Batch) -> anyhow::Result<()> {
-        let body = batch.snappy().context("cannot compress a request")?;
-        let (mut tries, mut backoff) = (0, retry::backoff());
-        loop {
-            match self.attempt(body.clone()).await? {
-                Outcome::Stored => break,
-                Outcome::Rejected(error) => {
-                    self.sent.rejected += 1;
-                    if self.sent.rejected <= REJECTED_MAX {
-                        self.warn(&format!("lines were refused: {error:#}"));
-                    }
-                    ensure!(
-                        self.sent.rejected < REJECTED_MAX || !self.is_one_stream,
-                        "lines of {REJECTED_MAX} requests were refused"
-                    );
-                    break;
+        let sending = pushing::send(&self.session.client, batch.snappy()?, TRIES_MAX, |text| self.print(text));
+        match sending.await.map_err(|error| self.stopped_by(error))? {
+            Outcome::Stored => {}
+            Outcome::Rejected(error) => {
+                self.sent.rejected += 1;
+                if self.sent.rejected <= REJECTED_MAX {
+                    self.warn(&format!("lines were refused: {error:#}"));
                 }
-                Outcome::Busy(error, retry_after) => {
-                    tries += 1;
-                    if tries >= TRIES_MAX {
-                        let sent = counted(self.sent.lines, "line");
-                        return Err(error.context(format!("given up after {tries} tries and {sent} sent")));
-                    }
-                    let delay = retry::next_delay(&mut backoff, retry_after);
-                    self.print(&format!("{error:#}; trying again in {:.1} s", delay.as_secs_f64()));
-                    sleep(delay).await;
-                }
+                ensure!(
+                    self.sent.rejected < REJECTED_MAX || !self.is_one_stream,
+                    "lines of {REJECTED_MAX} requests were refused"
+                );
+            }
+            Outcome::GivenUp(error, tries) => {
+                let sent = counted(self.sent.lines, "line");
+                return Err(error.context(format!("given up after {tries} tries and {sent} sent")));
             }
         }
         self.sent.lines += batch.lines;
@@ -143,30 +120,6 @@ impl<'a> Pusher<'a> {
         self.progress.set_position(if self.progress.length().is_some() { self.read_bytes } else { self.sent.bytes });
         self.progress.set_message(counted(self.sent.lines, "line"));
         Ok(())
-    }
-
-    /// Sends `body` once.
-    ///
-    /// # Errors
-    /// If a retry cannot fix the failure, such as the server's error or a refused certificate.
-    async fn attempt(&self, body: bytes::Bytes) -> anyhow::Result<Outcome> {
-        let response = match self.session.client.push(body).await {
-            Ok(response) => response,
-            Err(error) if client::is_permanent(&error) => {
-                return Err(self.stopped_by(error));
-            }
-            Err(error) => return Ok(Outcome::Busy(error, None)),
-        };
-        let status = response.status();
-        let retry_after = retry_after(&response);
-        match client::error_for_status(response).await {
-            Ok(_) => Ok(Outcome::Stored),
-            Err(error) if status == StatusCode::BAD_REQUEST => Ok(Outcome::Rejected(error)),
-            Err(error) if status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error() => {
-                Ok(Outcome::Busy(error, retry_after))
-            }
-            Err(error) => Err(self.stopped_by(error)),
-        }
     }
 
     fn print(&self, text: &str) {
@@ -209,9 +162,4 @@ impl<'a> Pusher<'a> {
         ensure!(rejected == 0, "lines of {rejected} of {requests} were refused");
         Ok(())
     }
-}
-
-/// The `Retry-After` header, in seconds. Servers of this API do not use its date form.
-fn retry_after(response: &Response) -> Option<Duration> {
-    response.headers().get(RETRY_AFTER)?.to_str().ok()?.parse().ok().map(Duration::from_secs)
 }

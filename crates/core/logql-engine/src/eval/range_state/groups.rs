@@ -21,7 +21,8 @@ impl RangeState {
     pub(in crate::eval) fn push_counts(&mut self, rows: &Rows, counts: &[RowCounts]) -> Result<(), QueryError> {
         let is_plain = self.program.only_line_filters() && rows.metadata.is_empty() && !self.keeps_errors;
         // Rows without a level have no metadata, but their stream may still have the level as a demoted label.
-        if is_plain && !rows.runs.iter().any(|run| demoted::is_in(&run.labels)) && matches!(self.keying, Keying::By(_)) {
+        if is_plain && !rows.runs.iter().any(|run| demoted::is_in(&run.labels)) && matches!(self.keying, Keying::By(_))
+        {
             return self.push_stream_counts(rows, counts);
         }
         // These are not real rows, so they must not show up in the row counts of the steps.

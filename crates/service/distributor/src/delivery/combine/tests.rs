@@ -34,8 +34,7 @@ impl World {
             PlacedBatch { token: batch.labels().ring_token("t"), batch }
         };
         let (start, tenant) = (Instant::now(), TenantId::new("t").unwrap());
-        let outcome =
-            self.combiner.replicate(&self.view, &tenant, number, apps.iter().map(batch).collect(), true).await;
+        let outcome = self.combiner.replicate(&self.view, &tenant, number, apps.iter().map(batch).collect()).await;
         (outcome.map(|rejected| rejected.map_or(0, |rejected| rejected.lines)), start.elapsed())
     }
 

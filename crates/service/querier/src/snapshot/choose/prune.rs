@@ -191,7 +191,8 @@ fn apply_filters(context: &ReadContext, pruned: &mut SectionPages, plan: FilterP
     let mut is_exempt = std::mem::take(&mut pruned.is_exempt).into_iter();
     pruned.pages.retain(|_| passes.next().unwrap_or(true) | is_exempt.next().unwrap_or(false));
     Mark::TextFilter.hit_if(pruned.pages.len() < considered);
-    let is_link = matches!(context.scope.expr.stages[..], [Stage::LabelFormat(_), Stage::LabelFilter(LabelFilter::Or(_))]);
+    let is_link =
+        matches!(context.scope.expr.stages[..], [Stage::LabelFormat(_), Stage::LabelFilter(LabelFilter::Or(_))]);
     Mark::TraceLink.hit_if(is_link && pruned.pages.len() < considered);
     pruned.skipped.by_text += considered - pruned.pages.len();
 }

@@ -215,7 +215,13 @@ impl IngesterApi for FakeIngester {
     async fn tenants(&self, _: pb::TenantsRequest) -> Result<pb::TenantList, RpcError> {
         self.check().await?;
         let tenants = if self.rows.lock().is_empty() { Vec::new() } else { vec![skald_ring::tenant_key(TENANT)] };
-        Ok(pb::TenantList { need: Some((&self.need).into()), version: 1, tenants, is_complete: true })
+        Ok(pb::TenantList {
+            need: Some((&self.need).into()),
+            version: 1,
+            tenants,
+            is_complete: true,
+            names: Vec::new(),
+        })
     }
 
     async fn streams(&self, selection: pb::Selection) -> Result<pb::StreamsResponse, RpcError> {

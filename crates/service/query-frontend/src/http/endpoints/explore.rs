@@ -12,7 +12,7 @@ use crate::{
     error::QueryError,
     explore::{
         self, ContrastRequest, StreamSizes, VolumeRequest, count_index_stats, detect_fields, find_patterns,
-        list_all_values, list_labels, list_streams, run_contrast, run_volume_query,
+        list_all_values, list_labels_or_metadata, list_streams, run_contrast, run_volume_query,
     },
     http::{grafana::widen_instant, response},
     inner_query::resolve_log,
@@ -94,7 +94,7 @@ pub(super) async fn labels(
     let parameters = StreamsRequest::parse(&call.params, call.now_ns)?;
     let (texts, cut) = match checked_streams_request(engine, call, widen_instant(parameters)).await? {
         Some(parameters) => {
-            list_labels(&engine.dispatcher, &call.request, &parameters, &name.unwrap_or_default()).await?
+            list_labels_or_metadata(&engine.dispatcher, &call.request, &parameters, &name.unwrap_or_default()).await?
         }
         None => Default::default(),
     };

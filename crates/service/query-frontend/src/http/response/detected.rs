@@ -1,14 +1,12 @@
-//! Bodies for Grafana's query builder and Logs Drilldown: detected labels, detected fields and limits.
+//! Bodies for Grafana's query builder and Logs Drilldown: detected labels and fields.
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value, json};
 use skald_http_formats::json as write;
-use skald_limits::Limits;
 use skald_patterns::fields::Field;
 
 use super::write_warnings;
-use crate::explore::{self, Detected};
+use crate::explore::Detected;
 
 /// Encodes labels with their cardinality, or an empty object if there are none.
 pub(crate) fn detected_labels_body(labels: &BTreeMap<&str, usize>) -> Vec<u8> {
@@ -67,43 +65,8 @@ fn object(empty: bool, key: &str, fill: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     out
 }
 
-/// Limits exposed to Logs Drilldown, as in Loki. Every dashboard viewer can read them, so all others are withheld. The
-/// ruler's limits, for example, contain URLs with passwords.
-const DRILLDOWN_LIMITS: [&str; 13] = [
-    "discover_log_levels",
-    "discover_service_name",
-    "log_level_fields",
-    "max_entries_limit_per_query",
-    "max_line_size_truncate",
-    "max_query_bytes_read",
-    "max_query_length",
-    "max_query_lookback",
-    "max_query_range",
-    "max_query_series",
-    "otlp_config",
-    "query_timeout",
-    "retention_period",
-];
-
-/// Encodes the tenant's limits and the server's features, which Logs Drilldown reads at startup.
-pub(crate) fn drilldown_limits_body(limits: &Limits) -> Vec<u8> {
-    let mut limits = serde_json::to_value(limits).unwrap_or_else(|_| Value::Object(Map::new()));
-    if let Some(limits) = limits.as_object_mut() {
-        limits.retain(|name, _| DRILLDOWN_LIMITS.contains(&name.as_str()));
-    }
-    // Without `pattern_ingester_enabled`, Drilldown hides the patterns tab.
-    let patterns = true;
-    // These Loki limits are constant here. Without the first, Drilldown shows no volumes.
-    limits["volume_enabled"] = true.into();
-    limits["volume_max_series"] = explore::VOLUME_SERIES_MAX.into();
-    let body = json!({ "limits": limits, "pattern_ingester_enabled": patterns, "version": env!("CARGO_PKG_VERSION") });
-    format!("{body}\n").into_bytes()
-}
-
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use skald_model::Distinct;
     use skald_patterns::fields::Kind;
 
@@ -132,13 +95,5 @@ mod tests {
         );
         assert_eq!(text(detected_fields_body(&fields)), format!("{expect}\n"));
         assert_eq!(text(detected_fields_body(&Detected::default())), "{}\n");
-
-        let limits: Value = serde_json::from_slice(&drilldown_limits_body(&Limits::default())).unwrap();
-        assert_eq!(limits["limits"]["max_query_length"], "30d1h");
-        assert_eq!(limits["limits"]["discover_log_levels"], true);
-        assert_eq!(limits["limits"]["volume_enabled"], true);
-        let names: BTreeSet<_> = limits["limits"].as_object().unwrap().keys().map(String::as_str).collect();
-        let expect: BTreeSet<_> = DRILLDOWN_LIMITS.into_iter().chain(["volume_enabled", "volume_max_series"]).collect();
-        assert_eq!(names, expect);
     }
 }
