@@ -17,6 +17,8 @@ pub enum Assumption {
     Position(String),
     /// The format or the field of the options does not occur.
     UnusedOption,
+    /// The lines state times, but are sent as they are and with the current time.
+    UnusedTimes,
     /// No time is recognised.
     NoTimes,
     /// Most entries have the time of a neighbour.

@@ -9,7 +9,7 @@ use std::{
 };
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{UTF_8, WINDOWS_1252};
+use encoding_rs::{ISO_2022_JP, UTF_8, WINDOWS_1252};
 
 use crate::{
     decode::Decoded,
@@ -24,6 +24,8 @@ const EVIDENCE_BYTES_MAX: usize = 16 << 10;
 
 /// The detector always names an encoding. With fewer distinct characters than this, it is too often wrong.
 const CHARACTERS_MIN: usize = 5;
+
+const ESCAPE: u8 = 0x1b;
 
 /// The signs beyond ASCII that are common in text.
 const PUNCTUATION: &str = "\u{a0}€£§©®°±·«»¿¡–—‘’‚“”„•…™№\u{3000}、。「」【】（），：；！？・～";
@@ -66,8 +68,19 @@ pub(crate) struct Detecting<'a> {
 
 impl Read for Detecting<'_> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        let length = self.input.read(out)?;
-        if self.charset.get().is_some() || out[..length].is_ascii() {
+        if self.charset.get().is_some() {
+            return self.input.read(out);
+        }
+        let room = out.len().saturating_sub(2).max(out.len().min(1));
+        let mut length = self.input.read(&mut out[..room])?;
+        // An escape sequence must not be cut.
+        while length < out.len() && matches!(out[..length], [.., ESCAPE] | [.., ESCAPE, b'$']) {
+            match self.input.read(&mut out[length..=length])? {
+                0 => break,
+                more => length += more,
+            }
+        }
+        if out[..length].is_ascii() && !has_kanji(&out[..length]) {
             return Ok(length);
         }
         let rest = std::mem::replace(&mut self.input, Box::new(io::empty()));
@@ -77,9 +90,9 @@ impl Read for Detecting<'_> {
         let charset = decide(&sample, self.given);
         self.charset.set(Some(charset));
         let (input, encoding) = (text.into_reader(), charset.encoding());
-        self.input = if encoding.is_single_byte() {
+        self.input = if encoding.is_single_byte() || encoding == ISO_2022_JP {
             let input = BufReader::with_capacity(READ_BYTES, input);
-            Box::new(SingleBytes { input, encoding, text: Cursor::default() })
+            Box::new(ByLine { input, encoding, text: Cursor::default() })
         } else {
             Decoded::boxed(input, encoding)
         };
@@ -87,15 +100,15 @@ impl Read for Detecting<'_> {
     }
 }
 
-/// A reader that converts a code page of single bytes, except in lines of UTF-8. Such a code page decodes anything, so
-/// one name in it would garble the rest of a file without an error.
-struct SingleBytes<R> {
+/// A reader that converts a code page of single bytes or ISO-2022-JP, except in lines of UTF-8. Otherwise one name in such an
+/// encoding would garble the rest of a file.
+struct ByLine<R> {
     input: R,
     encoding: CodePage,
     text: Cursor<Vec<u8>>,
 }
 
-impl<R: BufRead> Read for SingleBytes<R> {
+impl<R: BufRead> Read for ByLine<R> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
         if self.text.fill_buf()?.is_empty() {
             // Only whole lines are taken from the buffer, so that an error after them does not lose them.
@@ -110,6 +123,8 @@ impl<R: BufRead> Read for SingleBytes<R> {
                 encoding == WINDOWS_1252 || line.chars().filter(|c| !c.is_ascii()).count() >= CHARACTERS_MIN
             };
             let lines = bytes.split_inclusive(|byte| *byte == b'\n').map(|line| match str::from_utf8(line) {
+                _ if encoding == ISO_2022_JP && !(line.is_ascii() && has_kanji(line)) => String::from_utf8_lossy(line),
+                _ if encoding == ISO_2022_JP => encoding.decode_without_bom_handling(line).0,
                 Ok(text) if text.is_ascii() || is_certain(text) => Cow::Borrowed(text),
                 _ => encoding.decode_without_bom_handling(line).0,
             });
@@ -119,7 +134,16 @@ impl<R: BufRead> Read for SingleBytes<R> {
     }
 }
 
+/// ISO-2022-JP has only the bytes of ASCII. Colour codes begin with the same byte as its escape sequences, and also have its
+/// `ESC ( B`, so only its switch to kanji proves it.
+fn has_kanji(text: &[u8]) -> bool {
+    memchr::memchr_iter(ESCAPE, text).any(|at| matches!(text[at + 1..], [b'$', b'B' | b'@', ..]))
+}
+
 fn decide(sample: &[u8], given: Option<Given>) -> Charset {
+    if sample.is_ascii() && has_kanji(sample) {
+        return given.filter(|it| it.is_for_file).map_or(Charset::Detected(ISO_2022_JP), |it| Charset::Known(it.encoding));
+    }
     let lines = || sample.split_inclusive(|byte| *byte == b'\n');
     let (valid, invalid): (Vec<&[u8]>, Vec<&[u8]>) =
         lines().filter(|line| !line.is_ascii()).partition(|line| is_mostly_utf8(line));

@@ -159,13 +159,13 @@ impl Content<'_> {
             }
         };
         file.formats.extend(file.format.name());
-        if let Some(modified) = file.modified.filter(|_| !file.is_verbatim || self.options.asks_for_times()) {
+        if let Some(modified) = file.modified {
             let (modified, named_date) = (modified.as_nanos(), names::date(&file.path));
             let mut sample = Sample { text: &mut text, format: file.format, modified, named_date };
             file.times = Some(Box::new(sample.times(self.options, file.is_verbatim)));
         }
         let ambiguous = file.times.as_ref().and_then(|times| times.ambiguous.clone()).map(Reason::AmbiguousDate);
-        if let Some(reason) = ambiguous.as_ref().filter(|_| file.is_verbatim) {
+        if let Some(reason) = ambiguous.as_ref().filter(|_| file.is_verbatim && self.options.asks_for_times()) {
             anyhow::bail!("{reason}");
         }
         let holds_back = self.holds_back && !file.is_named;

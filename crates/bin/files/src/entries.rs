@@ -23,6 +23,9 @@ const UNDATED_MAX: usize = 100;
 /// Number of stated times whose repeats are counted. Lines are rarely further out of order.
 const REPEATS_MAX: usize = 100_000;
 
+/// A time this close to the present is as good as the present.
+const RECENT_NS: u64 = 60_000_000_000;
+
 const MILLISECOND_NS: i64 = 1_000_000;
 
 /// The year 1971. Earlier times come from clocks that are not set, and servers refuse them.
@@ -61,6 +64,10 @@ enum Fallback {
 /// The state between the lines of a stream.
 pub struct Entries {
     times: Option<Times>,
+    /// Where times are not read, this looks for them in the first lines, so that the user can be told.
+    probe: Option<Times>,
+    probed_lines: usize,
+    has_unused_times: bool,
     fallback: Fallback,
     joining: Joining,
     /// True if invalid bytes have become U+FFFD already.
@@ -90,7 +97,8 @@ impl Entries {
     pub fn of_file(file: &LogFile, options: &EntryOptions, now: i64) -> Self {
         let modified = file.modified.filter(|_| !file.is_verbatim);
         let has_times = !file.is_verbatim || options.asks_for_times();
-        let times = has_times.then(|| file.times.as_deref().cloned().unwrap_or_else(|| Times::new(options, now)));
+        let times = file.times.as_deref().cloned().unwrap_or_else(|| Times::new(options, now));
+        let (times, probe) = if has_times { (Some(times), None) } else { (None, Some(times)) };
         let joining = match (&options.firstline, file.is_verbatim) {
             (_, false) if file.format != Format::Lines => Joining::Nothing,
             (Some(regex), _) => Joining::AllBut(regex.clone()),
@@ -105,12 +113,12 @@ impl Entries {
         };
         // The cells of a table were decoded when they became JSON.
         let is_converted = matches!(file.format, Format::Csv { .. } | Format::Extended);
-        Self { fallback, rotation: file.rotation.clone(), ..Self::new(times, joining, is_converted) }
+        Self { fallback, probe, rotation: file.rotation.clone(), ..Self::new(times, joining, is_converted) }
     }
 
     /// Goes on with another verbatim file, whose entries must stay distinct from those so far.
     pub fn continue_with(&mut self, file: &LogFile, options: &EntryOptions, now: i64) {
-        Self { times: self.times, is_converted: self.is_converted, charset: self.charset, .. } =
+        Self { times: self.times, probe: self.probe, has_unused_times: self.has_unused_times, is_converted: self.is_converted, charset: self.charset, .. } =
             Self::of_file(file, options, now);
     }
 
@@ -139,6 +147,7 @@ impl Entries {
         if matches!(self.fallback, Fallback::Modified(_)) && self.undated > self.dated {
             all.push(if self.is_dated() { Assumption::FewTimes } else { Assumption::NoTimes });
         }
+        all.extend(self.has_unused_times.then_some(Assumption::UnusedTimes));
         all.extend(self.rotation.clone());
         all
     }
@@ -161,6 +170,9 @@ impl Entries {
     fn new(times: Option<Times>, joining: Joining, is_converted: bool) -> Self {
         Self {
             times,
+            probe: None,
+            probed_lines: 0,
+            has_unused_times: false,
             fallback: Fallback::Error,
             joining,
             is_converted,
@@ -188,6 +200,7 @@ impl Entries {
         if matches!(text, Cow::Owned(_)) || (self.is_converted && text.contains(char::REPLACEMENT_CHARACTER)) {
             self.first_garbled.get_or_insert(self.lines);
         }
+        self.look_for_unused_time(&text, now);
         let stated = self.times.as_mut().and_then(|times| times.find(&text));
         let has_time = stated.is_some();
         let stated = stated.filter(|time| self.is_verbatim() || *time >= STATED_MIN);
@@ -210,6 +223,16 @@ impl Entries {
         let timestamp = self.stated.unwrap_or(if let Fallback::Modified(time) = self.fallback { time } else { now });
         self.held.push(Entry { timestamp, text: text.into_owned(), read_bytes: line.len() as u64 });
         if self.held.len() > UNDATED_MAX { self.check_times() } else { Ok(()) }
+    }
+
+    fn look_for_unused_time(&mut self, line: &str, now: i64) {
+        let Some(probe) = &mut self.probe else { return };
+        // A program that is piped in as it runs loses nothing.
+        self.has_unused_times = probe.ambiguous.is_some() || probe.find(line).is_some_and(|time| time.abs_diff(now) > RECENT_NS);
+        self.probed_lines += 1;
+        if self.has_unused_times || self.probed_lines >= UNDATED_MAX {
+            (self.probe, self.probed_lines) = (None, 0);
+        }
     }
 
     fn continues(&mut self, line: &str, is_dated: bool) -> bool {

@@ -1,8 +1,10 @@
 //! The time of each record. A sample of the file decides its format and its position.
 //!
-//! `written` parses timestamps. `position` finds them in text, and `fields` in JSON. `calendar` makes instants of them.
+//! `written` parses timestamps. `position` finds them in text, and `fields` in JSON, whose names may have a `column_zone`.
+//! `calendar` makes instants of them.
 
 mod calendar;
+pub(crate) mod column_zone;
 mod fields;
 mod position;
 mod written;

@@ -33,6 +33,7 @@ mod users;
 mod volume;
 
 use crate::{
+    caret,
     cli::{BucketCommand, CatalogCommand, Cli, Command, ImportCommand, RetentionCommand, SegmentCommand},
     marks::Marks,
     session::Session,
@@ -49,6 +50,19 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
     if let Some((query, _)) = cli.command.search().filter(|_| !session.is_logcli) {
         session.marks = Marks::of(query);
     }
+    let query = match &mut cli.command {
+        _ if session.is_logcli => None,
+        Command::InstantQuery(args) => Some(args.query.clone()),
+        command => command.search().map(|(query, _)| query.clone()),
+    };
+    let outcome = dispatch(cli, session).await;
+    match query {
+        Some(query) => outcome.map_err(|error| caret::mark(error, &query)),
+        None => outcome,
+    }
+}
+
+async fn dispatch(cli: Cli, session: Session) -> anyhow::Result<()> {
     match cli.command {
         Command::Query(args) => query::run(&session, &args).await,
         Command::InstantQuery(args) => query::run_instant(&session, &args).await,

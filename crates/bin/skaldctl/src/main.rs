@@ -22,6 +22,7 @@
 
 mod access;
 mod bucket;
+mod caret;
 mod cli;
 mod client;
 mod commands;

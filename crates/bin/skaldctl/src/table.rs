@@ -3,6 +3,7 @@
 use std::fmt::{Display, Write};
 
 use anstyle::Style;
+use unicode_width::UnicodeWidthStr;
 
 /// Alignment of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,12 +21,12 @@ pub(crate) type Cell = (String, Style);
 pub(crate) fn render(headings: &[(&str, Align)], rows: &[Vec<Cell>], heading: Style) -> String {
     let heading_row = headings.iter().map(|(head, _)| ((*head).to_owned(), heading)).collect();
     let all: Vec<&Vec<Cell>> = std::iter::once(&heading_row).chain(rows).collect();
-    let width_of = |column: usize| all.iter().map(|row| row[column].0.chars().count()).max().unwrap_or(0);
+    let width_of = |column: usize| all.iter().map(|row| row[column].0.width()).max().unwrap_or(0);
     let widths: Vec<usize> = (0..headings.len()).map(width_of).collect();
     let mut out = String::new();
     for row in all {
         for (column, (text, style)) in row.iter().enumerate() {
-            let pad = " ".repeat(widths[column] - text.chars().count());
+            let pad = " ".repeat(widths[column] - text.width());
             let last = column + 1 == headings.len();
             let gap = if column == 0 { "" } else { "  " };
             let written = match headings[column].1 {
@@ -73,9 +74,9 @@ mod tests {
     fn columns_line_up() {
         let plain = |text: &str| (text.to_owned(), Style::new());
         let headings = [("NAME", Align::Left), ("ROWS", Align::Right), ("NOTE", Align::Left)];
-        let rows = [vec![plain("ingester-0"), plain("7"), plain("")], vec![plain("ü"), plain("12345"), plain("x")]];
+        let rows = [vec![plain("ingester-0"), plain("7"), plain("")], vec![plain("ü결제"), plain("12345"), plain("x")]];
         let text = render(&headings, &rows, Style::new());
-        assert_eq!(text, "NAME         ROWS  NOTE\ningester-0      7  \nü           12345  x\n");
+        assert_eq!(text, "NAME         ROWS  NOTE\ningester-0      7  \nü결제       12345  x\n");
         assert_eq!(render(&headings, &[], Style::new()), "NAME  ROWS  NOTE\n");
     }
 

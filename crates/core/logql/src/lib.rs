@@ -29,6 +29,7 @@
 //! - *Field*: a named value in a line, as the one reader of lines, `stage::line_fields`, finds it.
 //!
 //! [`ParseError`] and [`QueryError`] use Loki's messages, because clients match on them.
+//! [`ParseError::with_hint`] appends the likely fix.
 
 #[doc(hidden)]
 pub mod analysis;
@@ -38,6 +39,7 @@ pub mod budget;
 pub mod demoted;
 mod error;
 pub mod field_names;
+mod hint;
 pub mod inner;
 #[doc(hidden)]
 pub mod ip;
@@ -90,4 +92,4 @@ pub use syntax::{
 };
 
 /// Version of the meaning of queries. Raise it when a query gets another result, so that no cache mixes the two.
-pub const SEMANTICS_VERSION: u32 = 7;
+pub const SEMANTICS_VERSION: u32 = 8;

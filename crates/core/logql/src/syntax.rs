@@ -17,6 +17,7 @@ mod token;
 mod validate;
 
 pub(crate) use alias::Aliases;
+pub(crate) use token::FUNCTIONS;
 pub use alias::may_have_alias;
 pub(crate) use lexer::RangeUnit;
 pub(crate) use parser::parse;

@@ -25,6 +25,8 @@ pub enum ErrorCode {
     TenantDenied,
     /// The tenant or namespace has no rule groups.
     NoRuleGroups,
+    /// All lines of a push were rejected.
+    NothingStored,
     /// Any other error.
     Other,
 }
@@ -34,7 +36,7 @@ impl ErrorCode {
     pub const HEADER: &str = "x-skald-error-code";
 
     /// All codes.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::SeriesLimit,
         Self::MemoryLimit,
         Self::LengthLimit,
@@ -46,6 +48,7 @@ impl ErrorCode {
         Self::TenantRequired,
         Self::TenantDenied,
         Self::NoRuleGroups,
+        Self::NothingStored,
         Self::Other,
     ];
 
@@ -63,6 +66,7 @@ impl ErrorCode {
             Self::TenantRequired => "tenant_required",
             Self::TenantDenied => "tenant_denied",
             Self::NoRuleGroups => "no_rule_groups",
+            Self::NothingStored => "nothing_stored",
             Self::Other => "other",
         }
     }

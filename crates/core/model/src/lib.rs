@@ -22,6 +22,7 @@
 //! - [`masks`], [`swar`], [`prefetch()`]: fast scans of lines, for pushes, segments and queries.
 //! - [`json`]: strings and numbers, for all parsers of JSON.
 //! - [`coverage`]: marks by which tests see the fast paths that a query has taken.
+//! - [`level`]: the names and the order of log levels.
 //! - [`case`]: the forms of a letter in any case.
 //! - [`calendar`]: dates as days since the epoch.
 //! - [`percent`]: the decoding of query strings and forms.
@@ -44,6 +45,7 @@ pub mod imported;
 pub mod json;
 mod label_texts;
 mod labels;
+pub mod level;
 mod lines;
 pub mod masks;
 mod metadata;

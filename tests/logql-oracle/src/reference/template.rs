@@ -22,6 +22,9 @@ fn evaluate(action: &str, record: &Record) -> Result<String, ()> {
     if operand == "div 1 0" {
         return Err(());
     }
+    if let Some(text) = operand.strip_prefix("contains \"").and_then(|rest| rest.strip_suffix("\" __line__")) {
+        return Ok(raw_bytes::as_read(&record.line).contains(text).to_string());
+    }
     let value = match operand.strip_prefix('.') {
         Some(name) => record.get(name).unwrap_or_default(),
         None if operand == "__line__" => raw_bytes::as_read(&record.line),

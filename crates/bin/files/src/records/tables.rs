@@ -10,7 +10,7 @@ use csv::{ByteRecord, ReaderBuilder};
 use skald_timestamps::FIELDS;
 
 use super::{lookahead::Lookahead, object::object};
-use crate::lines::{Chunks, LINE_BYTES_MAX, Lines, without_ending};
+use crate::{lines::{Chunks, LINE_BYTES_MAX, Lines, without_ending}, times::column_zone};
 
 const DELIMITERS: [u8; 4] = *b"|\t;,";
 
@@ -107,7 +107,10 @@ struct Columns {
     names: Vec<String>,
     /// The columns that make up the time, unless it is in one of the usual fields.
     time: Vec<usize>,
+    /// The suffix that the format gives each time.
     zone: &'static str,
+    /// The zone that the name of the time's column states.
+    named_zone: Option<String>,
 }
 
 impl Columns {
@@ -123,13 +126,16 @@ impl Columns {
             _ if names.iter().any(|name| FIELDS.contains(&name.as_str())) => Vec::new(),
             _ => Vec::from_iter(names.iter().position(|name| is_time(name))),
         };
-        Self { names, time, zone }
+        let named_zone = time.iter().find_map(|at| column_zone::of_name(&names[*at]));
+        Self { names, time, zone, named_zone }
     }
 
     fn record(&mut self, cells: &[&[u8]]) -> Vec<u8> {
         self.names.extend((self.names.len()..cells.len()).map(unnamed));
         let parts: Vec<&[u8]> = self.time.iter().filter_map(|at| cells.get(*at).copied()).collect();
         let time = [&parts.join(&b' '), self.zone.as_bytes()].concat();
+        let with_zone = self.named_zone.as_ref().and_then(|zone| column_zone::added(str::from_utf8(&time).ok()?, zone));
+        let time = with_zone.map_or(time, String::into_bytes);
         let time = (!parts.is_empty()).then_some((FIELDS[0], &*time));
         object(self.names.iter().map(String::as_str).zip(cells.iter().copied()).chain(time))
     }

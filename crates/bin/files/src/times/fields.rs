@@ -8,7 +8,7 @@ use skald_http_formats::push::json_fields;
 use skald_model::Timestamp;
 use skald_timestamps::{CERTAIN_FIELDS, FIELDS, exact, of_value, word_starts};
 
-use super::written::{Form, Written, is_date};
+use super::{column_zone, written::{Form, Written, is_date}};
 
 /// Unknown fields are looked for in this many records, down to this depth, and up to this number.
 const SEARCHED_RECORDS_MAX: usize = 20;
@@ -24,6 +24,8 @@ pub(super) struct Fields {
     paths: Vec<String>,
     /// True if the first field has only the date, and the second the time of day.
     is_split: bool,
+    /// The zone that the name of the first field states, or of the second if that has the time of day.
+    zone: Option<String>,
 }
 
 impl Fields {
@@ -32,7 +34,8 @@ impl Fields {
     }
 
     pub(super) fn of<'a>(paths: impl IntoIterator<Item = &'a str>) -> Self {
-        Self { paths: paths.into_iter().map(str::to_owned).collect(), is_split: false }
+        let paths: Vec<String> = paths.into_iter().map(str::to_owned).collect();
+        Self { zone: paths.first().and_then(|path| column_zone::of_name(path)), paths, is_split: false }
     }
 
     pub(super) fn first(&self) -> &str {
@@ -46,6 +49,11 @@ impl Fields {
             && let [Some(date), Some(clock), ..] = &mut *values
         {
             *date = format!("{date} {clock}").into();
+        }
+        if let Some((zone, Some(first))) = self.zone.as_ref().zip(values.first_mut())
+            && let Some(with_zone) = column_zone::added(first, zone)
+        {
+            *first = with_zone.into();
         }
         if self.paths.last().is_some_and(|last| last == FIELDS[NANOS_FIELD])
             && let Some(nanos) = values.pop().flatten()
@@ -80,7 +88,8 @@ impl Fields {
             _ => Vec::from_iter(common(&is_dated).or(clock.filter(|path| FIELDS.contains(path)))),
         };
         let is_split = chosen.len() == 2;
-        Self { is_split, ..Self::of(chosen.into_iter().chain(FIELDS.into_iter().take(CERTAIN_FIELDS))) }
+        let zone = chosen.iter().find_map(|path| column_zone::of_name(path));
+        Self { is_split, zone, ..Self::of(chosen.into_iter().chain(FIELDS.into_iter().take(CERTAIN_FIELDS))) }
     }
 
     /// Counts for each field the records in which it has an accepted value.
@@ -102,7 +111,7 @@ impl Fields {
             collect("", &serde_json::from_str(record).unwrap_or_default(), format, &mut paths);
             paths[known..].sort_by_cached_key(|path| record.find(&format!("{}\"", last_name(path))));
         }
-        Self { paths, is_split: false }
+        Self { paths, is_split: false, zone: None }
     }
 }
 

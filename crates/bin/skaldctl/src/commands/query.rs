@@ -35,6 +35,9 @@ pub(crate) async fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<(
         return stdin::run(session, args);
     }
     if args.tail {
+        if args.range.to.resolve(session.now, &session.zone).is_ok_and(|end| end != session.now) {
+            crate::notes::print("warning: --tail ignores --to, and goes on with the lines that arrive");
+        }
         let tail = TailArgs {
             query: args.query.clone(),
             since: args.range.since,

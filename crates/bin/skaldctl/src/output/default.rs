@@ -38,7 +38,8 @@ impl Columns<'_> {
         write!(out, "{faint}{time}{faint:#} ")?;
         if let Some(labels) = labels {
             let style = self.palette.stream(&line.labels);
-            write!(out, "{style}{labels:<width$}{style:#} ", width = self.width)?;
+            let pad = self.width.saturating_sub(unicode_width::UnicodeWidthStr::width(labels));
+            write!(out, "{style}{labels}{:pad$}{style:#} ", "")?;
         }
         let text = if self.trims { line.line.trim() } else { line.line.strip_suffix('\n').unwrap_or(&line.line) };
         writeln!(out, "{}", self.marks.paint(text, self.palette.found()))

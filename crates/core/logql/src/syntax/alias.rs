@@ -55,14 +55,19 @@ impl Alias {
     }
 }
 
-/// Returns false if `query` has no alias. Otherwise other processes must get its canonical text.
+/// Returns false if `query` has no alias, and no comparison of levels. Otherwise other processes must get its canonical text.
 pub fn may_have_alias(query: &str) -> bool {
-    ALIASES.iter().any(|(name, _)| query.contains(name))
+    let may_compare_levels = query.contains("search") && query.contains(['<', '>', '\\']);
+    may_compare_levels || ALIASES.iter().any(|(name, _)| query.contains(name))
 }
 
 impl LogExpr {
-    /// Returns the first name of an alias in the label filters of a [stored query](crate::parse_stored).
+    /// Returns the first name of an alias in the label filters of a [stored query](crate::parse_stored), or the like in a search.
     pub fn literal_alias(&self) -> Option<&'static str> {
+        let compares_levels = |stage: &Stage| matches!(stage, Stage::Search(it) if super::search::expand_levels(&it.text) != it.text);
+        if self.stages.iter().any(compares_levels) {
+            return Some("a comparison of levels");
+        }
         let filters = self.stages.iter().filter_map(|stage| match stage {
             Stage::LabelFilter(filter) => Some(filter),
             _ => None,

@@ -4,12 +4,14 @@
 //! is part of a word.
 
 use std::{
+    borrow::Cow,
     fmt::{self, Display, Formatter},
     iter::Peekable,
     vec::IntoIter,
 };
 
 use skald_go_compat::{bytes, duration};
+use skald_model::{DETECTED_LEVEL, level};
 
 use super::{
     ParseError,
@@ -25,6 +27,9 @@ const TOKENS_MAX: usize = 2 * WORDS_MAX;
 const TEXT_BYTES_MAX: usize = 8 << 10;
 
 const COMPARISONS: [CompareOp; 4] = [CompareOp::Gte, CompareOp::Lte, CompareOp::Gt, CompareOp::Lt];
+
+/// The fields whose levels can be compared.
+const LEVEL_FIELDS: [&str; 3] = ["level", DETECTED_LEVEL, "severity"];
 
 #[derive(Debug, PartialEq)]
 enum Token {
@@ -58,6 +63,39 @@ impl Search {
         let term = group(&mut lexer.tokens.into_iter().peekable());
         Ok(Self { text: text.to_owned(), term, has_name_beyond_ascii: lexer.has_name_beyond_ascii })
     }
+}
+
+/// Replaces each comparison of levels in a search by the list of the spellings that it stands for: `level:>=critical` by
+/// `level:(critical OR crit OR …)`. Release 1.2.0 takes the comparison for a word, so other processes get only the list.
+pub(crate) fn expand_levels(text: &str) -> Cow<'_, str> {
+    if text.len() > TEXT_BYTES_MAX || !text.contains(['<', '>']) {
+        return text.into();
+    }
+    let lexer = Lexer::run(text, true);
+    // With an unclosed parenthesis, the parentheses of a list would be text too.
+    if lexer.level_lists.is_empty() || !lexer.groups.is_empty() {
+        return text.into();
+    }
+    let mut expanded = text.to_owned();
+    for (rest_len, len, list) in lexer.level_lists.iter().rev() {
+        let end = text.len() - rest_len;
+        expanded.replace_range(end - len..end, list);
+    }
+    expanded.into()
+}
+
+/// Returns the list for a comparison such as `>=warn`.
+fn level_list(text: &str) -> Option<String> {
+    let (op, limit) = COMPARISONS.into_iter().find_map(|op| Some((op, text.strip_prefix(op.symbol())?)))?;
+    let limit = level::rank(limit)?;
+    let passes = |rank: u8| match op {
+        CompareOp::Gt => rank > limit,
+        CompareOp::Gte => rank >= limit,
+        CompareOp::Lt => rank < limit,
+        _ => rank <= limit,
+    };
+    let spellings: Vec<_> = level::spellings(passes).collect();
+    (!spellings.is_empty()).then(|| format!("({})", spellings.join(" OR ")))
 }
 
 /// Parses terms up to the end, or through a closing parenthesis.
@@ -112,12 +150,14 @@ struct Lexer<'a> {
     groups: Vec<Option<&'a str>>,
     tokens: Vec<Token>,
     has_name_beyond_ascii: bool,
+    /// Each comparison of levels: the length of the text after it, its own length, and its list.
+    level_lists: Vec<(usize, usize, String)>,
 }
 
 impl<'a> Lexer<'a> {
     fn run(text: &'a str, has_groups: bool) -> Self {
-        let (groups, tokens) = Default::default();
-        let mut lexer = Self { rest: text.trim_start(), has_groups, groups, tokens, has_name_beyond_ascii: false };
+        let (groups, tokens, level_lists) = Default::default();
+        let mut lexer = Self { rest: text.trim_start(), has_groups, groups, tokens, has_name_beyond_ascii: false, level_lists };
         while !lexer.rest.is_empty() && lexer.tokens.len() <= TOKENS_MAX {
             let token = lexer.token();
             lexer.tokens.push(token);
@@ -163,6 +203,9 @@ impl<'a> Lexer<'a> {
         };
         let (value, rest) = value.split_at(len);
         self.rest = rest;
+        if field.is_some_and(|name| LEVEL_FIELDS.contains(&name)) {
+            self.level_lists.extend(level_list(value).map(|list| (rest.len(), len, list)));
+        }
         match (["AND", "OR", "NOT"].into_iter().find(|operator| own_field.is_none() && *operator == value), field) {
             (Some(operator), _) => Token::Operator(operator),
             (None, None) => Token::Term(SearchTerm::Text(text)),
@@ -312,6 +355,22 @@ mod tests {
             ("https://a/b", "https has //a/b"),
         ] {
             assert_eq!(shown(&Search::parse(text).unwrap().term), expect, "{text}");
+        }
+    }
+
+    #[test]
+    fn comparisons_of_levels_become_lists() {
+        const WORST: &str = "(critical OR crit OR alert OR emerg OR emergency OR panic OR fatal OR ftl OR fata)";
+        for (text, expect) in [
+            ("a -level:>=FATAL b", "a -level:$ b"),
+            ("(level:>err OR detected_level:>=critical) é", "(level:$ OR detected_level:$) é"),
+            ("severity:(debug OR >error)", "severity:(debug OR $)"),
+            ("level:<dbg", "level:(trace OR trc OR trce OR verbose OR vrb OR finer OR finest)"),
+        ] {
+            assert_eq!(expand_levels(text), expect.replace('$', WORST));
+        }
+        for same in ["level:>=40", "level:>unknown", "level:>fatal", "a:>warn", "level:=>warn", "\"level:>warn\"", "(a level:>warn"] {
+            assert_eq!(expand_levels(same), same);
         }
     }
 

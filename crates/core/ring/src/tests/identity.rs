@@ -74,7 +74,7 @@ fn a_name_that_returns_to_an_earlier_process_is_no_witness() {
 fn the_stored_sample_is_read_and_damage_is_noticed() {
     const SAMPLE: &[u8] = b"SKALDRNG\x01\x08ingester\x01a\x06a:9095\0\0\0\x02\x07\0\0\0\xe8\x07\x09\0\x01a\0\
         \x13+1.0000000000000abc\0\0\x90\xb4\xc1\x33\x7d\xd6\xb5\xe3";
-    let stored = Instance { stamp: 9, token: 7, ..ingester("a", 1).to_stored() };
+    let stored = Instance { stamp: 9, token: 7, protocol: 0, ..ingester("a", 1).to_stored() };
     assert_eq!(stored.encode_stored().escape_ascii().to_string(), SAMPLE.escape_ascii().to_string());
     assert_eq!(Instance::decode_stored(SAMPLE), Some(stored));
     for at in 0..SAMPLE.len() {

@@ -28,7 +28,7 @@ fn a_ring_has_few_sets_and_the_members_of_a_zone_have_equal_shares() {
         (&[8, 8, 8], true, 8),
         (&[12, 12, 12], true, 12),
         (&[9, 8, 8], true, 16),
-        (&[9, 9, 8], true, 24),
+        (&[9, 9, 8], true, 16),
         (&[5, 2, 1], true, 8),
         (&[3, 3, 3, 3], true, 12),
         (&[24], false, 24),

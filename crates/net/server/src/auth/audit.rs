@@ -49,7 +49,7 @@ const OTHERS: &[&[&str]] = &[
     // The rules that are listed.
     &["labels", "type", "file[]", "rule_group[]", "rule_name[]"],
     // The kind of a change.
-    &["force", "flush", "terminate", "delete_ring_tokens", "format"],
+    &["force", "flush", "terminate", "delete_ring_tokens", "format", "final"],
 ];
 
 /// The route for operators that reads the labels of tenants, and so counts as a query.

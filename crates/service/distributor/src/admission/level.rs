@@ -7,6 +7,7 @@
 
 mod delimited;
 mod headers;
+mod java;
 mod journal;
 mod json;
 mod keyword;
@@ -19,6 +20,7 @@ use skald_http_formats::{journal::MESSAGE, push::Origin};
 use skald_limits::Limits;
 use skald_model::{
     json::{Dialect, unescape},
+    level::{self, SPELLING_BYTES_MAX},
     masks::find_map_byte,
 };
 
@@ -26,9 +28,6 @@ use self::numbered::{Field, Numbered, is_number, is_word_key};
 
 /// Level of lines in which none is found.
 const UNKNOWN: &str = "unknown";
-
-/// Length of the longest spelling of a level.
-const SPELLING_BYTES_MAX: usize = "informational".len();
 
 /// Length of the start of a line in which a header may have its level, also behind the header of syslog.
 const HEADER_BYTES_MAX: usize = 128;
@@ -153,7 +152,7 @@ impl<'n> LevelDetector<'n> {
             return compact_serilog(line);
         }
         if let Stated::Word(level) = json::find(line, JSON_DEPTH_MAX, is_level, |field| stated(field.value))? {
-            return Some(level);
+            return Some(if level == "info" { headers::cloud_native_pg(line).unwrap_or(level) } else { level });
         }
         let mut record = Numbered::of_json(line);
         json::find(line, JSON_DEPTH_MAX, |_| true, |field| self.note(field, &mut record));
@@ -266,19 +265,5 @@ fn compact_serilog(line: &[u8]) -> Option<&'static str> {
 
 /// The canonical name of a level in any spelling and case.
 fn normalise(text: &[u8]) -> Option<&'static str> {
-    let mut lower = [0; SPELLING_BYTES_MAX];
-    let lower = lower.get_mut(..text.len())?;
-    lower.copy_from_slice(text);
-    lower.make_ascii_lowercase();
-    Some(match &*lower {
-        b"trace" | b"trc" | b"trce" | b"verbose" | b"vrb" | b"finer" | b"finest" => "trace",
-        b"debug" | b"dbg" | b"dbug" | b"debu" | b"fine" => "debug",
-        b"info" | b"inf" | b"information" | b"informational" | b"notice" | b"note" => "info",
-        b"warn" | b"wrn" | b"warning" => "warn",
-        b"error" | b"err" | b"erro" | b"eror" | b"fail" | b"severe" => "error",
-        b"critical" | b"crit" | b"alert" | b"emerg" | b"emergency" | b"panic" => "critical",
-        b"fatal" | b"ftl" | b"fata" => "fatal",
-        b"unknown" => UNKNOWN,
-        _ => return None,
-    })
+    level::named(text).or_else(|| text.eq_ignore_ascii_case(UNKNOWN.as_bytes()).then_some(UNKNOWN))
 }

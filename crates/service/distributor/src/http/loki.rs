@@ -11,6 +11,7 @@ use axum::{
     routing::post,
 };
 use skald_http_formats::push::{OtlpEncoding, PushApi, PushBodyError};
+use skald_model::ErrorCode;
 use skald_server::ApiError;
 
 use super::{
@@ -149,7 +150,8 @@ impl From<PushError> for ApiError {
             PushError::Body(error) => Self::push(StatusCode::BAD_REQUEST, shorten(error.to_string())),
             PushError::Aborted(text) => Self::push(StatusCode::BAD_REQUEST, shorten(text)),
             PushError::TooLarge(text) => Self::body_too_large(text),
-            PushError::Rejected(rejection) => Self::push(StatusCode::BAD_REQUEST, rejection.text),
+            PushError::Rejected(RejectedLines { partial: true, text, .. }) => Self::push(StatusCode::BAD_REQUEST, text),
+            PushError::Rejected(rejection) => Self::push(StatusCode::BAD_REQUEST, rejection.text).with_code(ErrorCode::NothingStored),
             PushError::Limited(text) => Self::rate_limited(text, RETRY_AFTER),
             PushError::Blocked(rejection) => {
                 Self::push(StatusCode::from_u16(BLOCKED).unwrap_or(StatusCode::FORBIDDEN), rejection.text)

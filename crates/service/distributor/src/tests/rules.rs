@@ -105,10 +105,11 @@ async fn a_namespace_that_floods_from_many_pods_takes_nothing_from_another() {
     };
     let rule = "action: throttle, lines_per_second: 50";
     let settings = "ingestion_rate_mb: 0.0001, ingestion_burst_size_mb: 0.06";
-    let (by_stream, _) = with_rule(rule, settings).distributor();
+    let world = |rule: &str| World { body_bytes_max: Some(1 << 20), ..with_rule(rule, settings) };
+    let (by_stream, _) = world(rule).distributor();
     assert_eq!([push(&by_stream, batch(0)).await.0, push(&by_stream, batch(1)).await.0], [204, 429]);
 
-    let (distributor, stored) = with_rule(&format!("{rule}, by: [namespace]"), settings).distributor();
+    let (distributor, stored) = world(&format!("{rule}, by: [namespace]")).distributor();
     for number in 0..8 {
         assert_eq!(push(&distributor, batch(number)).await.0, 204);
     }

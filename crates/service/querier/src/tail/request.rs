@@ -43,7 +43,7 @@ impl TailParams {
             "" => params.get("query").to_owned(),
             regexp => format!("{} |~ {}", params.get("query"), quote(regexp)),
         };
-        let expr = skald_logql::parse_log_selector(&query).map_err(|error| error.to_string())?;
+        let expr = skald_logql::parse_log_selector(&query).map_err(|error| error.with_hint(&query).to_string())?;
         let query = if skald_logql::syntax::may_have_alias(&query) { expr.to_string() } else { query };
         let start_ns = params::time(params.get("start"), now_ns.saturating_sub(SINCE_DEFAULT_NS))?;
         let limit = params::integer(params.get("limit"), LIMIT_DEFAULT)?;

@@ -147,7 +147,7 @@ async fn parsed_with(
     let request = call.request.clone();
     let metrics = engine.dispatcher.metrics.clone();
     let checked = move || {
-        let expr = parse(&text)?;
+        let expr = parse(&text).map_err(|error| error.with_hint(&text))?;
         if check::is_blocked(&expr, &text, &request.caller.tags, &request.limits) {
             request.scope.sources().iter().for_each(|source| metrics.blocked(&source.tenant));
             return Err(QueryError::bad_request("query blocked by policy (blocked_queries)"));
@@ -180,6 +180,6 @@ async fn encode_list(
 pub(crate) fn format_query(params: &Params) -> (u16, Vec<u8>) {
     match skald_logql::parse(params.get("query")) {
         Ok(expr) => (200, response::format_query_body("success", "data", &skald_logql::pretty(&expr))),
-        Err(error) => (400, response::format_query_body("invalid-query", "error", &error.to_string())),
+        Err(error) => (400, response::format_query_body("invalid-query", "error", &error.with_hint(params.get("query")).to_string())),
     }
 }

@@ -181,7 +181,7 @@ async fn bounded_path(workers: &Workers, uri: Uri, bound: Bound) -> Result<Forwa
     }
     let rewriting = workers.run(move |_| match skald_logql::parse_log_selector(params.get("query")) {
         Ok(expr) if !is_as_written || expr.needs_own_names() => Ok(rewrite_path(&uri, &params, expr, &bound)),
-        Err(error) if !is_as_written => Err(error.to_string()),
+        Err(error) if !is_as_written => Err(error.with_hint(params.get("query")).to_string()),
         _ => Ok(Forwarded::unchanged(&uri)),
     });
     rewriting.await.map_err(|error| error.to_string())?

@@ -35,7 +35,8 @@ const FIRST_PAGE_LINES: u64 = 100;
 const PAGE_LINES_MAX: u64 = 9_000;
 
 /// Limits on the time range in which one page is searched. It follows the density of the lines, because a query with a
-/// filter plans its whole range, and would do so again for each page.
+/// filter plans its whole range, and would do so again for each page. It exceeds the upper limit only
+/// while the selected streams have no lines at all.
 const WINDOW_NS_MIN: i64 = 60_000_000_000;
 const WINDOW_NS_MAX: i64 = DAY_NS;
 const FIRST_WINDOW_NS: i64 = DAY_NS / 24;
@@ -94,7 +95,8 @@ impl Export {
         }
         let (page, matches) = result.map_err(|error| error.after(timeout))?;
         self.check_warnings()?;
-        let next = page.next;
+        let (next, cost) = (page.next, &page.stats.tasks);
+        let is_void = matches == 0 && next.is_none() && cost.rows + cost.pages_read + cost.pages_skipped == 0;
         self.request.memory.charge(2 * page.parts.iter().map(LogEntries::bytes).sum::<usize>())?;
         let format = self.format.clone();
         let text = self.dispatcher.work(move || Ok(format.encode(&page.parts))).await?;
@@ -109,8 +111,8 @@ impl Export {
         }
         self.query.range.limit -= matches;
         self.cursor = next.unwrap_or_else(|| Cursor::after(&part));
-        let window_ns = if next.is_some() { self.window_ns / 2 } else { self.window_ns * 8 };
-        self.window_ns = window_ns.clamp(WINDOW_NS_MIN, WINDOW_NS_MAX);
+        let window_ns = if next.is_some() { self.window_ns / 2 } else { self.window_ns.saturating_mul(8) };
+        self.window_ns = if is_void { window_ns } else { window_ns.clamp(WINDOW_NS_MIN, WINDOW_NS_MAX) };
         Ok(Some(text))
     }
 

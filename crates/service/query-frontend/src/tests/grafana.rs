@@ -33,7 +33,7 @@ async fn a_listing_of_an_instant_covers_its_millisecond() {
         ("index/stats", (7, 9), (7, 9)),
     ] {
         let uri = format!("/loki/api/v1/{path}?start={}&end={}", at + start, at + end);
-        let Some(Task::Streams(task)) = first_tasks(&uri, "", &[]).await.pop() else { panic!("{uri}") };
+        let Some(Task::Streams(task)) = first_tasks(&uri, "", &[]).await.into_iter().next() else { panic!("{uri}") };
         assert_eq!(StreamsTask::from(task).range, (Timestamp(at + from), Timestamp(at + to)), "{uri}");
     }
 }

@@ -3,11 +3,12 @@
 use anyhow::ensure;
 use indicatif::{ProgressBar, ProgressStyle};
 use skald_files::Entry;
-use skald_model::Labels;
+use skald_model::{ErrorCode, Labels};
 use tokio::time::Instant;
 
 use super::batch::{Batch, Batcher};
 use crate::{
+    client::ServerError,
     notes,
     pushing::{self, Outcome, TRIES_MAX},
     session::Session,
@@ -44,6 +45,8 @@ struct Sent {
     bytes: u64,
     requests: u64,
     rejected: u64,
+    /// The rejected requests of which the server says that it stored no line.
+    void: u64,
 }
 
 pub(super) struct Pusher<'a> {
@@ -100,6 +103,8 @@ impl<'a> Pusher<'a> {
             Outcome::Stored => {}
             Outcome::Rejected(error) => {
                 self.sent.rejected += 1;
+                let is_void = error.downcast_ref::<ServerError>().is_some_and(|it| it.code == ErrorCode::NothingStored);
+                self.sent.void += u64::from(is_void);
                 if self.sent.rejected <= REJECTED_MAX {
                     self.warn(&format!("lines were refused: {error:#}"));
                 }
@@ -140,6 +145,10 @@ impl<'a> Pusher<'a> {
         self.progress.set_position(self.read_bytes);
     }
 
+    pub(super) fn was_all_refused(&self) -> bool {
+        self.sent.requests > 0 && self.sent.void == self.sent.requests
+    }
+
     pub(super) fn sent_lines(&self) -> u64 {
         self.sent.lines
     }
@@ -151,7 +160,8 @@ impl<'a> Pusher<'a> {
     /// Prints the summary. `files` is the number of those that got a stream of their own.
     pub(super) fn finish(self, files: u64) -> anyhow::Result<()> {
         self.progress.finish_and_clear();
-        let Sent { lines, entries, bytes, requests, rejected } = self.sent;
+        let Sent { lines, entries, bytes, requests, rejected, .. } = self.sent;
+        ensure!(!self.was_all_refused(), "the server refused all {}, and stored none", counted(lines, "line"));
         let requests = counted(requests, "request");
         let mut text = format!("sent {} ({})", counted(lines, "line"), table::bytes(bytes));
         text += &if files == 0 { format!(" in {requests}") } else { format!(" of {}", counted(files, "file")) };

@@ -39,6 +39,9 @@ impl Remark {
             }
             Assumption::Position(place) => ("timestamp assumed", Some(place.clone()), TIME),
             Assumption::UnusedOption => ("--time-format or --time-field does not match", None, None),
+            Assumption::UnusedTimes => {
+                ("lines get the current time in place of their own", None, Some("--parse-time keeps their own"))
+            }
             Assumption::NoTimes => ("no time is recognised, so lines get that of the last change", None, TIME),
             Assumption::FewTimes => {
                 ("most lines have no time, and get that of a neighbour", None, Some("see --firstline"))

@@ -16,7 +16,8 @@ pub(crate) fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<()> {
     let text = format!("{selector}{}", args.query);
     // After the added selector, a metric query would pass for words.
     let plain = PlainSearch::of(&text).filter(|_| !session.is_logcli && PlainSearch::of(&args.query).is_some());
-    let query = parse_log_selector_allow_empty(&plain.map_or_else(|| text.clone(), |plain| plain.to_logql("")))?;
+    let logql = plain.map_or_else(|| text.clone(), |plain| plain.to_logql(""));
+    let query = parse_log_selector_allow_empty(&logql).map_err(|error| error.with_hint(&logql))?;
     let mut printer = Printer::to_stdout(session, &args.output);
     let mut time = session.now;
     let print = |chunk: Chunk| {

@@ -8,6 +8,7 @@ use crate::syntax::{
     alias::{ALL_FIELDS, Alias, Aliases, CONTEXT, DISTINCT, FIELDS, IN, SEARCH},
     ast::{Extraction, LabelFilter, Search, Stage},
     lexer::{RangeUnit, tokens},
+    search::expand_levels,
 };
 
 /// Values of the metadata `__context__` in results. Grafana filters by them after a click on that field.
@@ -22,6 +23,12 @@ impl Parser {
         let alias = Alias::named(self.text_ahead(0, Kind::Identifier)?)?;
         let has_mark = self.text_ahead(2, Kind::String).is_some_and(|value| CONTEXT_MARKS.contains(&value));
         (alias.name != CONTEXT || !has_mark).then_some(alias)
+    }
+
+    /// Parses the text of a `search` stage. Its comparisons of levels are expanded where aliases are.
+    pub(super) fn search(&self, text: &str) -> Parsed<Stage> {
+        let text = if self.aliases == Aliases::Literal { text.into() } else { expand_levels(text) };
+        Ok(Stage::Search(Search::parse(&text)?))
     }
 
     fn text_ahead(&self, ahead: usize, kind: Kind) -> Option<&str> {
@@ -40,7 +47,7 @@ impl Parser {
             return Err(misused(alias));
         }
         match alias.name {
-            SEARCH => stages.list.push(Stage::Search(Search::parse(&value)?)),
+            SEARCH => stages.list.push(self.search(&value)?),
             FIELDS if value == ALL_FIELDS => stages.list.push(Stage::ALL_FIELDS),
             FIELDS => stages.list.push(Stage::Fields(self.within(alias, &value, Self::bindings)?)),
             DISTINCT => {

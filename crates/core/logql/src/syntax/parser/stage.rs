@@ -73,7 +73,8 @@ impl Parser {
     fn stage(&mut self) -> Parsed<Stage> {
         // The word is not reserved, so `| search="x"` remains a label filter.
         if self.kind_after() == Kind::String && self.accept_word("search") {
-            return Ok(Stage::Search(Search::parse(&self.expect_text(Kind::String)?)?));
+            let text = self.expect_text(Kind::String)?;
+            return self.search(&text);
         }
         if !self.is_at_label_filter() && self.accept_word("fields") {
             return Ok(Stage::Fields(self.extractions()?));

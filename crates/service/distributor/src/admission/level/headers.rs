@@ -1,16 +1,29 @@
 //! Formats whose header has the level in a form of their own. It comes before any word of the message.
 
-use super::{HEADER_BYTES_MAX, keyword, normalise, numbered::of_syslog};
+use std::sync::LazyLock;
+
+use memchr::memmem::Finder;
+
+use super::{HEADER_BYTES_MAX, JSON_DEPTH_MAX, java, json, keyword, normalise, numbered::of_syslog};
 
 pub(super) fn find(line: &[u8]) -> Option<&'static str> {
     let line = unwrapped(line);
-    match line.first()? {
-        b'V' | b'D' | b'I' | b'W' | b'E' | b'F' => klog(line).or_else(|| brief_logcat(line)),
-        b'{' => mongodb(line),
-        b'[' => celery(line).or_else(|| redis(line)).or_else(|| jupyter(line)).or_else(|| letter_after_time(line)),
-        b'0'..=b'9' => redis(line).or_else(|| letter_after_time(line)),
+    let level = match line.first()? {
+        b'{' => return mongodb(line).or_else(|| nextcloud(line)),
+        b'(' => return qbittorrent(line),
+        b'[' => {
+            let known = celery(line).or_else(|| redis(line)).or_else(|| jupyter(line));
+            return known.or_else(|| letter_after_time(line)).or_else(|| letter_after_source(line));
+        }
+        b'0'..=b'9' => {
+            let known = redis(line).or_else(|| letter_after_time(line)).or_else(|| java::of_tomcat(line));
+            known.or_else(|| snapper(line)).or_else(|| zoneminder(line)).or_else(|| letter_after_source(line))
+        }
+        b'A'..=b'Z' => klog(line).or_else(|| brief_logcat(line)).or_else(|| java::at_start(line)),
+        0x80.. => java::at_start(line),
         _ => None,
-    }
+    };
+    level.or_else(|| java::on_second_line(line))
 }
 
 /// Skips the start of Docker's and CRI's wrappers.
@@ -35,6 +48,81 @@ fn mongodb(line: &[u8]) -> Option<&'static str> {
     let rest = line.strip_prefix(br#"{"t":{"$date":"#)?;
     let rest = rest[memchr::memchr(b'}', rest)?..].strip_prefix(br#"},"s":""#)?;
     of_letter(*rest.first()?)
+}
+
+/// `{"reqId":"…","level":3,…`, on a scale of its own.
+fn nextcloud(line: &[u8]) -> Option<&'static str> {
+    let id = line.strip_prefix(br#"{"reqId":""#)?;
+    let [digit, b',', ..] = skip(id, |byte| byte != b'"').strip_prefix(br#"","level":"#)? else { return None };
+    ["debug", "info", "warn", "error", "fatal"].get(usize::from(digit.wrapping_sub(b'0'))).copied()
+}
+
+/// `{"level":"info",…,"msg":"record","record":{"error_severity":"ERROR",…`. The wrapper's own level is always `info`.
+pub(super) fn cloud_native_pg(line: &[u8]) -> Option<&'static str> {
+    static RECORD: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(br#""record""#));
+    RECORD.find(&line[..line.len().min(HEADER_BYTES_MAX)])?;
+    json::find(line, 0, |key| key == b"logger", |field| matches!(field.value, b"postgres" | b"pgaudit").then_some(()))?;
+    // PostgreSQL has `DEBUG1` to `DEBUG5`.
+    let level = |value: &[u8]| normalise(if value.starts_with(b"DEBUG") { b"debug" } else { value });
+    json::find(line, JSON_DEPTH_MAX, |key| key == b"error_severity", |field| level(field.value))
+}
+
+/// `(W) 2026-03-01T12:00:00 - text`
+fn qbittorrent(line: &[u8]) -> Option<&'static str> {
+    let [b'(', letter, b')', time @ ..] = line else { return None };
+    after_shape(time, b" ####-##-##T##:##:## - ")?;
+    if *letter == b'N' { Some("info") } else { of_bracketed(*letter) }
+}
+
+/// `2026-03-01 12:00:00 WAR libsnapper(812) File.cc(open):7 - text`
+fn snapper(line: &[u8]) -> Option<&'static str> {
+    let (name, rest) = after_shape(line, b"####-##-## ##:##:## ")?.split_first_chunk()?;
+    rest.starts_with(b" libsnapper(").then(|| of_three_letters(name))?
+}
+
+/// `03/01/26 12:00:00.123456 zmc_m1[812].WAR-zm_monitor.cpp/7 [text]`. The date is in the form of the locale.
+fn zoneminder(line: &[u8]) -> Option<&'static str> {
+    let time = after_shape(line, b"##/##/##").or_else(|| after_shape(line, b"##.##.##"))?;
+    let program = &time[memchr::memchr(b'z', &time[..time.len().min(32)])?..];
+    let pid = skip(program.strip_prefix(b"zm")?, |byte| !matches!(byte, b' ' | b'[')).strip_prefix(b"[")?;
+    of_three_letters(skip(pid, |byte| byte.is_ascii_digit()).strip_prefix(b"].")?.first_chunk()?)
+}
+
+fn of_three_letters(name: &[u8; 3]) -> Option<&'static str> {
+    match name {
+        b"DEB" | [b'D', b'B', b'1'..=b'9'] => Some("debug"),
+        b"MIL" => Some("info"),
+        b"WAR" => Some("warn"),
+        b"FAT" => Some("fatal"),
+        b"PNC" => Some("critical"),
+        _ => normalise(name),
+    }
+}
+
+/// A letter in brackets, behind a time and one field that names the source. Gitea: `2026/03/01 12:00:00 pull.go:88:Merge() [E]
+/// text`. Docker Desktop: `[2026-03-01T12:00:00.123Z][com.docker.backend][E] text`.
+fn letter_after_source(line: &[u8]) -> Option<&'static str> {
+    let is_letter = |&end: &usize| end > 2 && line[end - 2] == b'[';
+    let end = memchr::memchr_iter(b']', &line[..line.len().min(HEADER_BYTES_MAX)]).find(is_letter)?;
+    let (level, before) = (of_bracketed(line[end - 1])?, &line[..end - 2]);
+    let after_seconds = (0..before.len()).find_map(|at| after_shape(&before[at..], b"##:##:##"))?;
+    let source = skip(after_seconds, |byte| byte.is_ascii_digit() || b".,+-:Z] ".contains(&byte));
+    // In `Press [E] to exit`, the word before the letter is no source.
+    let is_source = match source.trim_ascii_end() {
+        [] | b"HTTPRequest" => true,
+        [b'[', .., b']'] => true,
+        name @ [.., b')' | b':' | b'0'..=b'9'] => !name.contains(&b' ') && name.contains(&b':'),
+        _ => false,
+    };
+    (is_source && keyword::find(before).is_none()).then_some(level)
+}
+
+fn of_bracketed(letter: u8) -> Option<&'static str> {
+    match letter {
+        b'T' => Some("trace"),
+        b'C' => Some("critical"),
+        _ => of_letter(letter),
+    }
 }
 
 /// `[2026-03-01 12:00:00,123: ERROR/MainProcess] text`
@@ -131,7 +219,7 @@ fn of_letter(letter: u8) -> Option<&'static str> {
 }
 
 /// Returns the text after `shape`, in which `#` stands for a digit.
-fn after_shape<'a>(text: &'a [u8], shape: &[u8]) -> Option<&'a [u8]> {
+pub(super) fn after_shape<'a>(text: &'a [u8], shape: &[u8]) -> Option<&'a [u8]> {
     let (start, rest) = text.split_at_checked(shape.len())?;
     let fits = |(byte, wanted): (&u8, &u8)| if *wanted == b'#' { byte.is_ascii_digit() } else { byte == wanted };
     start.iter().zip(shape).all(fits).then_some(rest)
