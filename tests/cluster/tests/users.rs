@@ -4,6 +4,7 @@ mod additions;
 mod assistant;
 mod audit;
 mod bounds;
+mod causes;
 mod contrast;
 mod hidden;
 mod processes;

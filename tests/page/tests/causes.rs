@@ -130,6 +130,50 @@ async fn a_search_for_whole_services_is_compared_with_the_time_before() -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_start_page_shows_errors_and_the_alert_of_a_metric() -> Result<()> {
+    let server = Skald::start(&["-ruler.evaluation_interval=1s"]).await?;
+    server.push(&[("app", "quiet")], &[(60_000, "level=info a long line that makes this the largest service")]).await?;
+    server.push(&[("app", "a.b")], &[(5_000_000, "level=error"), (61_000, "level=fatal"), (60_000, "level=crit")]).await?;
+    server.push(&[("app", "cart")], &[(60_000, "level=error took=7")]).await?;
+    let browser = Browser::start(1440, 900).await?;
+    browser.open(&server.url()).await?;
+    browser.shows("#failing tbody tr:first-child", "a.b\t2\t+100%").await?;
+    browser.shows("#failing tbody tr:nth-child(2):last-child", "cart\t1\tnew").await?;
+    browser.click("#failing button", "a.b").await?;
+    browser.shows("#summary", "2 lines").await?;
+
+    browser.search("max_over_time({app=`cart`} | logfmt | unwrap took [10m]) by (app) # slow").await?;
+    browser.shows("#summary", "1 series").await?;
+    browser.click("#alert", "").await?;
+    browser.shows("#preview", "in the last day").await?;
+    browser.run("document.querySelector('[aria-label=Threshold]').value = '6.5'").await?;
+    save_as(&browser, "Slow").await?;
+    let firing = "fetch('prometheus/api/v1/alerts').then((it) => it.text()).then((text) => text.includes('firing'))";
+    browser.until(firing).await?;
+    browser.open(&server.url()).await?;
+    browser.shows("#firing li", "Slow The value is 7, above 6.5").await?;
+    browser.has_no_problems().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_number_beside_a_value_is_that_of_its_lines() -> Result<()> {
+    let server = Skald::start(&[]).await?;
+    let lines = [(3000, r#"{"tags":["eu","vip","vip"],"os":"iOS"}"#), (2000, r#"{"tags":["vip"],"os":"ios"}"#), (1000, r#"{"tags":["eu"]}"#)];
+    server.push(&[("app", "shop")], &lines).await?;
+    let browser = Browser::start(1440, 900).await?;
+    for (query, name, value) in [("{app=`shop`}", "tags", "vip"), ("tags:*", "tags", "vip"), ("tags:*", "os", "i")] {
+        browser.open(&format!("{}/?query={query}", server.url())).await?;
+        browser.until(&format!("document.querySelector('#fields summary[title={name}]')")).await?;
+        browser.run(&format!("document.querySelector('#fields summary[title={name}]').parentElement.open = true")).await?;
+        let button = format!("#fields button[title^='Filter for {name} {value}']");
+        browser.shows(&format!("{button} small"), "2").await?;
+        browser.click(&button, "").await?;
+        browser.shows("#summary", "2 lines").await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn nothing_is_off_the_screen_of_a_phone() -> Result<()> {
     const OUTSIDE: &str = "[...document.querySelectorAll('button, select, input, th, td, svg text')]
         .filter((e) => e.checkVisibility() && ((box) => box.left < 0 || box.right > 390)(e.getBoundingClientRect()))

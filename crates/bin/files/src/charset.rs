@@ -142,7 +142,9 @@ fn has_kanji(text: &[u8]) -> bool {
 
 fn decide(sample: &[u8], given: Option<Given>) -> Charset {
     if sample.is_ascii() && has_kanji(sample) {
-        return given.filter(|it| it.is_for_file).map_or(Charset::Detected(ISO_2022_JP), |it| Charset::Known(it.encoding));
+        return given
+            .filter(|it| it.is_for_file)
+            .map_or(Charset::Detected(ISO_2022_JP), |it| Charset::Known(it.encoding));
     }
     let lines = || sample.split_inclusive(|byte| *byte == b'\n');
     let (valid, invalid): (Vec<&[u8]>, Vec<&[u8]>) =

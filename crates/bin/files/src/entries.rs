@@ -118,8 +118,14 @@ impl Entries {
 
     /// Goes on with another verbatim file, whose entries must stay distinct from those so far.
     pub fn continue_with(&mut self, file: &LogFile, options: &EntryOptions, now: i64) {
-        Self { times: self.times, probe: self.probe, has_unused_times: self.has_unused_times, is_converted: self.is_converted, charset: self.charset, .. } =
-            Self::of_file(file, options, now);
+        Self {
+            times: self.times,
+            probe: self.probe,
+            has_unused_times: self.has_unused_times,
+            is_converted: self.is_converted,
+            charset: self.charset,
+            ..
+        } = Self::of_file(file, options, now);
     }
 
     /// Notes the encoding from which the following lines were converted.
@@ -228,7 +234,8 @@ impl Entries {
     fn look_for_unused_time(&mut self, line: &str, now: i64) {
         let Some(probe) = &mut self.probe else { return };
         // A program that is piped in as it runs loses nothing.
-        self.has_unused_times = probe.ambiguous.is_some() || probe.find(line).is_some_and(|time| time.abs_diff(now) > RECENT_NS);
+        self.has_unused_times =
+            probe.ambiguous.is_some() || probe.find(line).is_some_and(|time| time.abs_diff(now) > RECENT_NS);
         self.probed_lines += 1;
         if self.has_unused_times || self.probed_lines >= UNDATED_MAX {
             (self.probe, self.probed_lines) = (None, 0);

@@ -174,7 +174,8 @@ impl<W: Write> Printer<W> {
                 if self.drops_empty_labels && labels.iter().all(|text| text == "{}") {
                     labels.clear();
                 }
-                let longest = labels.iter().map(|text| unicode_width::UnicodeWidthStr::width(text.as_str())).max().unwrap_or(0);
+                let longest =
+                    labels.iter().map(|text| unicode_width::UnicodeWidthStr::width(text.as_str())).max().unwrap_or(0);
                 let earlier = if self.is_logcli { 0 } else { self.labels_width };
                 self.labels_width = earlier.max(longest).max(self.view.length_min);
                 let columns = default::Columns {

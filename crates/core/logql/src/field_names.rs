@@ -69,6 +69,31 @@ pub fn as_labels(name: &str) -> Vec<String> {
     (!name.is_empty()).then(|| name.to_owned()).into_iter().chain(pushed).collect()
 }
 
+/// Returns the words of a field's name in lower case: `err`, `code` and `name` for `err_codeName`.
+pub fn words(name: &str) -> Vec<String> {
+    let (mut words, mut is_after_lower) = (vec![String::new()], false);
+    for character in name.chars() {
+        if character == '_' || (is_after_lower && character.is_uppercase()) {
+            words.push(String::new());
+        }
+        words
+            .last_mut()
+            .into_iter()
+            .filter(|_| character != '_')
+            .for_each(|word| word.extend(character.to_lowercase()));
+        is_after_lower = character.is_lowercase();
+    }
+    words.retain(|word| !word.is_empty());
+    words
+}
+
+/// Returns whether loggers use this name for a part of an error, such as `exception_class` or `attr_errMsg`.
+pub fn is_of_error(name: &str) -> bool {
+    words(name)
+        .iter()
+        .any(|word| matches!(&**word, "err" | "error" | "errors" | "errno" | "errmsg" | "exception" | "exc" | "panic"))
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

@@ -17,8 +17,25 @@ const ATTEMPTS_MAX: usize = 8;
 const NAMED_MAX: usize = 3;
 
 const STAGES: [&str; 19] = [
-    "json", "logfmt", "pattern", "regexp", "unpack", "line_format", "label_format", "decolorize", "drop", "keep", "unwrap",
-    "search", "fields", "top", "bottom", "first", "last", "context", "distinct",
+    "json",
+    "logfmt",
+    "pattern",
+    "regexp",
+    "unpack",
+    "line_format",
+    "label_format",
+    "decolorize",
+    "drop",
+    "keep",
+    "unwrap",
+    "search",
+    "fields",
+    "top",
+    "bottom",
+    "first",
+    "last",
+    "context",
+    "distinct",
 ];
 
 struct Fix {
@@ -84,7 +101,11 @@ fn misspellings(code: &str) -> Vec<Fix> {
         let typed = name.as_str().to_ascii_lowercase();
         let (edits, meant) = known.into_iter().map(|it| (strsim::damerau_levenshtein(&typed, it), it)).min()?;
         let advice = format!("write {meant} in place of {}", name.as_str());
-        (1..=(typed.len() / 3).clamp(1, 3)).contains(&edits).then(|| Fix { place: name.range(), text: meant.to_owned(), advice })
+        (1..=(typed.len() / 3).clamp(1, 3)).contains(&edits).then(|| Fix {
+            place: name.range(),
+            text: meant.to_owned(),
+            advice,
+        })
     };
     NAMES.captures_iter(code).take(QUERY_BYTES_MAX / 16).filter_map(fix).collect()
 }
@@ -98,7 +119,11 @@ fn missing_ranges(code: &str) -> Vec<Fix> {
             depth == 0
         })?;
         let advice = format!("{} needs a range, such as [5m], before its closing parenthesis", &found[1]);
-        (!code[start..start + len].contains('[')).then(|| Fix { place: start + len..start + len, text: " [5m]".into(), advice })
+        (!code[start..start + len].contains('[')).then(|| Fix {
+            place: start + len..start + len,
+            text: " [5m]".into(),
+            advice,
+        })
     };
     CALLS.captures_iter(code).take(ATTEMPTS_MAX).filter_map(fix).collect()
 }
@@ -127,7 +152,11 @@ fn dotted_names(code: &str) -> Vec<Fix> {
     let names = NAMES.find_iter(code).filter(|name| !name.as_str().starts_with(|c: char| c.is_ascii_digit()));
     let fix = |name: regex::Match<'_>| {
         let text = name.as_str().replace(['.', '/', '-'], "_");
-        Fix { place: name.range(), advice: format!("write {text}, because a label's name has only letters, digits and underscores"), text }
+        Fix {
+            place: name.range(),
+            advice: format!("write {text}, because a label's name has only letters, digits and underscores"),
+            text,
+        }
     };
     names.take(ATTEMPTS_MAX).map(fix).collect()
 }
@@ -146,10 +175,19 @@ mod tests {
             (r#"{a="b"} | line_fromat "x""#, "write line_format in place of line_fromat"),
             (r#"sum(count_overtime({a="b"}[1m]))"#, "write count_over_time in place of count_overtime"),
             (r#"sum(rate({a="b"} |= "[x)"))"#, "rate needs a range, such as [5m], before its closing parenthesis"),
-            (r#"{a="b"} | json | n=5 | label_format c=d | region=eu-1.x"#, r#"put the value in double quotes, as in "eu-1.x""#),
+            (
+                r#"{a="b"} | json | n=5 | label_format c=d | region=eu-1.x"#,
+                r#"put the value in double quotes, as in "eu-1.x""#,
+            ),
             ("{a='b c'}", r#"put the value in double quotes, as in "b c""#),
-            ("{a=5} |= timeout", r#"put the value in double quotes, as in "5"; put the value in double quotes, as in "timeout""#),
-            (r#"{service.name="a.b"} | n > 1.5"#, "write service_name, because a label's name has only letters, digits and underscores"),
+            (
+                "{a=5} |= timeout",
+                r#"put the value in double quotes, as in "5"; put the value in double quotes, as in "timeout""#,
+            ),
+            (
+                r#"{service.name="a.b"} | n > 1.5"#,
+                "write service_name, because a label's name has only letters, digits and underscores",
+            ),
             (r#"{a="b"} | frobnicate"#, ""),
             (r#"{a="b" | jsn"#, ""),
             (r#"{a=""} | top 5 by n"#, ""),

@@ -17,7 +17,6 @@ mod token;
 mod validate;
 
 pub(crate) use alias::Aliases;
-pub(crate) use token::FUNCTIONS;
 pub use alias::may_have_alias;
 pub(crate) use lexer::RangeUnit;
 pub(crate) use parser::parse;
@@ -26,6 +25,7 @@ pub use skald_go_compat::{
     bytes, duration,
     literal::{format_value, quote},
 };
+pub(crate) use token::FUNCTIONS;
 
 /// An error in a query's text. `Display` gives the message that Loki's clients expect.
 #[derive(Clone, Debug, PartialEq, Eq)]

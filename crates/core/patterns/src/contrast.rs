@@ -1,5 +1,6 @@
 //! Contrasts: which values have a different share among selected lines than in a baseline. `counter` and `counts` count
-//! them, this module judges the counts, and `causes` orders the result for a reader who looks for a cause.
+//! them, this module judges the counts, and `causes` orders the result for a reader who looks for a cause. A *deep* contrast
+//! also counts `derived` values, and arranges its `rows` further.
 //!
 //! A difference must be large enough to matter, and too large for chance. For the second, the logarithm of the likelihood
 //! ratio `L` of the two-by-two table is compared with a threshold. If both sides have the same distribution, it exceeds
@@ -9,6 +10,8 @@
 mod causes;
 mod counter;
 mod counts;
+mod derived;
+mod rows;
 
 use std::cmp::Reverse;
 
@@ -20,7 +23,9 @@ use skald_model::{DETECTED_LEVEL, is_label_name};
 
 pub use causes::{Comparison, causes_first};
 pub use counter::ValueCounter;
-pub use counts::{BYTES_MAX, Count, FieldCounts, LONG_VALUE, ValueCounts};
+pub use counts::{ALL_ELEMENTS, ARRAY, BYTES_MAX, Count, FieldCounts, LONG_VALUE, ValueCounts};
+pub use derived::{Buckets, Derived, best_range};
+pub use rows::{LINE, rows, without_overlaps};
 
 /// Bound on the share of contrasts that report a value although nothing differs, given independent lines.
 pub const FALSE_REPORTS: f64 = 0.001;

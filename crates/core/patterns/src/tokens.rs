@@ -67,7 +67,7 @@ pub(crate) fn tokens(line: &[u8]) -> Vec<Token<'_>> {
     out
 }
 
-fn is_in_word(byte: u8) -> bool {
+pub(crate) fn is_in_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'.' | 0x80..)
 }
 

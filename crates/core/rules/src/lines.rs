@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use skald_logql::{
-    Expr, LogExpr, MatchOp, Matcher, MetricExpr, nameable, parse,
+    Expr, LogExpr, MatchOp, Matcher, MetricExpr, field_names, line_fields, nameable, parse,
     syntax::ast::{Binary, BinaryOp, Grouping, LabelFilter, NameOrMatcher, RangeAggregation, RangeOp, Stage},
 };
 use skald_model::Labels;
@@ -16,6 +16,27 @@ pub const ALERT_LINES_MAX: usize = 20;
 
 /// Longer lines and label values are cut. Chat services limit a whole message to a few kilobytes.
 const TEXT_BYTES_MAX: usize = 1024;
+
+/// A line of JSON with more bytes is summarised, and each of its values gets this many.
+const SHORT_BYTES_MAX: usize = 300;
+
+/// The fields that say what has happened, in lower case, apart from those of an error.
+const TELLING_FIELDS: [&str; 14] = [
+    "msg",
+    "message",
+    "_msg",
+    "_message",
+    "_m",
+    "_mt",
+    "short_message",
+    "textpayload",
+    "log",
+    "method",
+    "path",
+    "uri",
+    "url",
+    "status",
+];
 
 /// A log query for the latest [`ALERT_LINES_MAX`] lines of a sample.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,8 +71,32 @@ pub fn log_line<'a>(timestamp: i64, line: &str, labels: impl Iterator<Item = (&'
     LogLine {
         timestamp,
         line: cut(line),
+        summary: cut(summary(line).as_deref().unwrap_or(line)),
         labels: Labels::from_pairs(labels.map(|(name, value)| (name.to_owned(), cut(value)))),
     }
+}
+
+/// Returns the message and the error of a long line of JSON, whose first kilobyte may have neither.
+fn summary(line: &str) -> Option<String> {
+    if line.len() <= SHORT_BYTES_MAX || !line.trim_start().starts_with('{') {
+        return None;
+    }
+    let mut found: Vec<(String, String)> = Vec::new();
+    line_fields(line.as_bytes(), &mut |field| {
+        let is_telling = || TELLING_FIELDS.iter().any(|name| name.eq_ignore_ascii_case(field.name));
+        let is_blank = matches!(field.value, b"" | b"false" | b"0");
+        let is_new = || found.len() < TELLING_FIELDS.len() && found.iter().all(|(name, _)| name != field.name);
+        if !is_blank && (is_telling() || field_names::is_of_error(field.name)) && is_new() {
+            let value = String::from_utf8_lossy(field.value);
+            let first_line = value.trim_start().lines().next().unwrap_or_default();
+            found.push((
+                field.name.to_owned(),
+                first_line[..first_line.floor_char_boundary(SHORT_BYTES_MAX)].to_owned(),
+            ));
+        }
+    });
+    let pairs: Vec<_> = found.iter().map(|(name, value)| format!("{name}={value:?}")).collect();
+    (!pairs.is_empty()).then(|| pairs.join(" "))
 }
 
 /// Merges the results of [`line_queries`] by sample.
@@ -190,6 +235,18 @@ mod tests {
         let queries = line_queries("rate({a=`b`} | json [1m])", &[sample], 0);
         let expect = "{a=`b`} | json | label_format offset_=`{{.offset}}` | offset_=`7` | drop offset_";
         assert_eq!(parse(&queries[0].text).unwrap(), parse(expect).unwrap());
+    }
+
+    #[test]
+    fn the_summary_of_wide_json_has_its_message_and_its_error() {
+        let counters: String = (0..100).map(|n| format!(r#""db_count_{n}":7,"#)).collect();
+        let wide = format!(
+            r#"{{"msg":"failed",{counters}"exception":{{"class":"Timeout","trace":["a\nb","c"]}},"errors":0}}"#
+        );
+        let expect = r#"msg="failed" exception_class="Timeout" exception_trace="a""#;
+        for (line, expect) in [(&*wide, expect), (r#"{"msg":"short","a":1}"#, r#"{"msg":"short","a":1}"#)] {
+            assert_eq!(log_line(0, line, std::iter::empty()).summary, expect);
+        }
     }
 
     #[test]

@@ -25,6 +25,8 @@ pub struct LogLine {
     pub timestamp: i64,
     /// The line after the query's stages.
     pub line: String,
+    /// The message and the error of a long line of JSON, and otherwise the line.
+    pub summary: String,
     /// Its stream labels, structured metadata and extracted labels.
     pub labels: Labels,
 }
@@ -93,10 +95,11 @@ impl Host<'_> {
     }
 }
 
-/// Returns a line as a map with the fields `Line`, `Labels` and `Timestamp`.
+/// Returns a line as a map with the fields `Line`, `Summary`, `Labels` and `Timestamp`.
 fn line_value<'r>(line: &LogLine) -> Value<'r> {
     let fields = [
         ("Line", Value::text(line.line.clone())),
+        ("Summary", Value::text(line.summary.clone())),
         ("Labels", text_map(&line.labels)),
         ("Timestamp", Value::Time(Time::utc(line.timestamp))),
     ];

@@ -1,10 +1,11 @@
-// Turns a search into an alerting rule, and shows when that would have fired in the last day.
+// Turns a search or a metric query into an alerting rule, and shows when that would have fired in the last day.
 
-import { ask, change } from './api.js';
+import { ask, change, nanos } from './api.js';
 import { counting, countTrend } from './counts.js';
 import { checkbox, el, show, svg } from './dom.js';
+import { findsLines } from './logql.js';
 import { now } from './now.js';
-import { several } from './numbers.js';
+import { several, short } from './numbers.js';
 import { modal } from './popup.js';
 import { LINK, SEARCHES } from './rules.js';
 import { namingForm, report } from './saved.js';
@@ -17,12 +18,16 @@ const MINUTE_MS = 60e3;
 const DAY_MINUTES = 1440;
 const WINDOWS_MINUTES = [1, 5, 15, 60, 360, DAY_MINUTES];
 const LISTED_MAX = 3;
+const METRIC_STEP_MS = 5 * MINUTE_MS;
+
+const DONE = 'Saved. It is listed under Rules and alerts.';
 
 /** Number of lines that an alert carries. */
 const LINES = 3;
 
 /** @param {string} query */
 export function alertOn(query) {
+  if (!findsLines(query)) return alertOnMetric(query);
   const kind = el(
     'select',
     { 'aria-label': 'Condition' },
@@ -61,13 +66,65 @@ export function alertOn(query) {
   };
   const save = async (/** @type {string} */ name) =>
     change('POST', ['rules', SEARCHES], await groupOf(name, query, condition(), sharing.input.checked));
-  const target = { names, save, done: 'Saved. It is listed under Rules and alerts.' };
+  const target = { names, save, done: DONE };
   const sentence = el('p', { oninput: draw }, 'Alert if there are ', kind, ' ', threshold, ' within ', length);
   const { signal } = modal('Alert on this search', [
     el('code', null, query),
     namingForm(target, sentence, preview, sharing.label),
     tester(),
   ]);
+  draw();
+}
+
+/** @param {string} query */
+function alertOnMetric(query) {
+  const kind = el('select', { 'aria-label': 'Condition' }, el('option', null, 'above'), el('option', null, 'below'));
+  const threshold = el('input', { type: 'number', step: 'any', value: 0, required: true, 'aria-label': 'Threshold' });
+  const preview = el('div', { id: 'preview' }, el('p', { class: 'quiet' }, 'Looking at the last day …'));
+  const save = async (/** @type {string} */ name) => {
+    // A line break ends a comment in the query.
+    const written = `(${query}\n) ${kind.selectedIndex ? '<' : '>'} ${Number(threshold.value)}`;
+    const { data: expr } = await ask('loki/api/v1/format_query', { query: written });
+    const annotations = {
+      summary: `The value is {{ $value }}, ${kind.value} ${Number(threshold.value)}`,
+      [LINK]: 'lines',
+    };
+    return change('POST', ['rules', SEARCHES], JSON.stringify({ name, rules: [{ alert: name, expr, annotations }] }));
+  };
+  const sentence = el('p', { oninput: () => draw() }, 'Alert for each series whose value is ', kind, ' ', threshold);
+  const { signal } = modal('Alert on this query', [
+    el('code', null, query),
+    namingForm({ names, save, done: DONE }, sentence, preview),
+    tester(),
+  ]);
+  const to = Math.floor(now() / METRIC_STEP_MS) * METRIC_STEP_MS;
+  const times = Array.from(
+    { length: (DAY_MINUTES * MINUTE_MS) / METRIC_STEP_MS },
+    (_, at) => to - at * METRIC_STEP_MS,
+  ).reverse();
+  const steps = { start: nanos(times[0]), end: nanos(to), step: METRIC_STEP_MS / 1000 };
+  const history = ask('loki/api/v1/query_range', { query, ...steps }, signal).then(({ data }) => {
+    /** @type {Map<number, number[]>} */
+    const values = new Map(times.map((time) => [time, []]));
+    for (const [time, value] of data.result.flatMap(
+      (/** @type {import('./metric.js').Matrix} */ series) => series.values,
+    ))
+      if (Number.isFinite(Number(value))) values.get(Math.round(time * 1000))?.push(Number(value));
+    return [...values];
+  });
+  const describe = (/** @type {[number, number[]][]} */ values) => {
+    const [isBelow, limit] = [kind.selectedIndex === 1, Number(threshold.value)];
+    const worst = (/** @type {number[]} */ all) => all.reduce((a, b) => (isBelow === b < a ? b : a), all[0] ?? NaN);
+    const points = values.map(([time, all]) => ({ time, lines: worst(all) }));
+    const extreme = worst(points.map(({ lines }) => lines).filter(Number.isFinite));
+    const range = Number.isNaN(extreme)
+      ? 'It had no value.'
+      : `The ${isBelow ? 'lowest' : 'highest'} value was ${short(extreme)}.`;
+    const fires = (/** @type {Point} */ { lines }) => (isBelow ? lines < limit : lines > limit);
+    return firings(points, fires, isBelow, `${range} This looks at every fifth minute.`);
+  };
+  const draw = async () =>
+    show(preview, ...(await history.then(describe, (error) => [el('p', { class: 'problem' }, error.message)])));
   draw();
 }
 
@@ -89,7 +146,7 @@ async function groupOf(name, query, { isSilence, threshold, minutes }, hasLines)
     : `Lines within ${window}: {{ $value }}, more than ${threshold}`;
   /** @type {Record<string, string>} */
   const annotations = isSilence ? { summary } : { summary, [LINK]: 'lines' };
-  if (hasLines && !isSilence) annotations.lines = `{{ range lines ${LINES} }}{{ .Line }}\n{{ end }}`;
+  if (hasLines && !isSilence) annotations.lines = `{{ range lines ${LINES} }}{{ or .Summary .Line }}\n{{ end }}`;
   return JSON.stringify({ name, rules: [{ alert: name, expr, annotations }] });
 }
 
@@ -109,10 +166,22 @@ async function lastDay(query, minutes, signal) {
 /** @param {Point[]} points @param {Condition} condition */
 function outcome(points, { isSilence, threshold, minutes }) {
   const fires = (/** @type {Point} */ { lines }) => (isSilence ? lines === 0 : lines > threshold);
-  const starts = points.filter((point, at) => fires(point) && !(at > 0 && fires(points[at - 1])));
   const most = Math.max(...points.map(({ lines }) => lines));
+  const peak = `There were at most ${several(most, 'line')} within ${duration(minutes * MINUTE_MS)}.`;
+  return firings(points, fires, isSilence, peak);
+}
+
+/**
+ * Draws the last day, and says when the alert would have fired.
+ *
+ * @param {Point[]} points @param {(point: Point) => boolean} fires
+ * @param {boolean} firesLow whether it fires at values too low to be seen @param {string} remark
+ */
+function firings(points, fires, firesLow, remark) {
+  const starts = points.filter((point, at) => fires(point) && !(at > 0 && fires(points[at - 1])));
+  const most = Math.max(...points.map(({ lines }) => lines || 0));
   const bars = points.map((point, x) => {
-    const height = isSilence && fires(point) ? 1 : point.lines / most;
+    const height = firesLow && fires(point) ? 1 : point.lines / most;
     return height > 0 && svg('rect', { class: fires(point) ? 'error' : 'info', x, y: 1 - height, width: 1, height });
   });
   const times = starts.slice(-LISTED_MAX).map(({ time }) => writeTime(time));
@@ -129,8 +198,7 @@ function outcome(points, { isSilence, threshold, minutes }) {
     { class: 'span', 'aria-hidden': true },
     ...['24 hours ago', '12 hours ago', 'now'].map((text) => el('small', null, text)),
   );
-  const peak = `There were at most ${several(most, 'line')} within ${duration(minutes * MINUTE_MS)}.`;
-  return [drawing, axis, el('p', null, `${text} ${peak}`)];
+  return [drawing, axis, el('p', null, `${text} ${remark}`)];
 }
 
 function tester() {

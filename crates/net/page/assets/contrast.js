@@ -17,6 +17,8 @@ import { isPlain, term, withTerm } from './words.js';
  * @property {number} selected_share
  * @property {number} baseline_share
  * @property {string} filter the stages that keep the lines with this value
+ * @property {'value' | 'element' | 'template' | 'range' | 'pattern' | 'header'} [kind]
+ * @property {Value[]} [same] the values that select the same lines
  */
 /** @typedef {{ selected: number, baseline: number, values: Value[], skipped: string[], services?: string[], sampled?: boolean }} Found */
 
@@ -77,13 +79,13 @@ export class Contrast {
     if (hadFocus) /** @type {HTMLElement} */ (this.root.querySelector('[aria-pressed=true]')).focus();
     const { parameters, heading, describe } = sideOf(baseline, span);
     try {
-      const all = { query, ...within(span), ...parameters, order: 'causes', limit: VALUES_MAX };
+      const all = { query, ...within(span), ...parameters, order: 'causes', deep: true, limit: VALUES_MAX };
       const { data, warnings = [] } = await ask('loki/api/v1/contrast', all, signal);
       const sides = `${several(data.selected, 'line')} here, ${describe(data)}.`;
       const rows = data.values.map((/** @type {Value} */ value) => row(value, this.actions));
       const found = rows.length > 0 && table(['Field', 'Value', 'Share of these lines', heading, 'Actions'], rows);
       const skipped = data.skipped.length ? ` Too many values to compare: ${data.skipped.join(', ')}.` : '';
-      const verdict = found || warnings.length ? '' : 'No value differs beyond chance. ';
+      const verdict = found || warnings.length || !data.deep ? '' : 'No value differs beyond chance. ';
       // The names of the skipped fields say more than the warning about them, but nothing of a sample.
       const caveats = skipped && !data.sampled ? [] : warnings.map(note);
       if (data.selected && data.baseline) show(body, found, note(verdict + sides + skipped), ...caveats);
@@ -148,24 +150,48 @@ function note(text) {
 
 /** @param {Value} found @param {import('./refine.js').Actions} actions */
 function row(found, actions) {
-  const { field, value, filter } = found;
-  const keep = (/** @type {string} */ text) =>
-    isPlain(text) ? withTerm(text, term(field, value)) : withStage(text, filter);
+  const { field, value, kind = 'value', same = [] } = found;
   const buttons = el(
     'span',
     { class: 'do' },
-    el('button', { onclick: () => actions.split(field), 'aria-label': `Count by ${field}` }, 'Count by'),
-    found.selected > 0 &&
-      el('button', { onclick: () => actions.edit(keep), 'aria-label': `Filter for ${field} ${value}` }, 'Filter for'),
+    kind === 'value' &&
+      el('button', { onclick: () => actions.split(field), 'aria-label': `Count by ${field}` }, 'Count by'),
+    found.selected > 0 && filterButton(found, actions, 'Filter for'),
+  );
+  const others = same.map((other) =>
+    el(
+      'li',
+      null,
+      filterButton(other, actions, `${nameOf(other)} ${other.value}`),
+      el('small', null, `${count(other.selected)} here, ${count(other.baseline)} there`),
+    ),
   );
   const shown = value ? el('code', { title: value }, value) : el('i', null, 'missing');
   return [
-    field,
-    shown,
+    nameOf(found),
+    others.length
+      ? el('div', null, shown, el('small', null, 'The same lines have:'), el('ul', { class: 'same' }, ...others))
+      : shown,
     share(found.selected, found.selected_share),
     share(found.baseline, found.baseline_share),
     buttons,
   ];
+}
+
+/** @param {Value} found */
+function nameOf({ field, kind }) {
+  return kind === 'pattern' ? 'line' : field;
+}
+
+/** @param {Value} found @param {import('./refine.js').Actions} actions @param {string} text */
+function filterButton(found, actions, text) {
+  const { field, value, filter, kind = 'value' } = found;
+  const keep = (/** @type {string} */ query) =>
+    isPlain(query) ? withTerm(query, term(field, value)) : withStage(query, filter);
+  // Plain search has words only for whole values.
+  const onclick = () =>
+    kind === 'value' || kind === 'element' ? actions.edit(keep) : actions.addStages(filter, 'lines');
+  return el('button', { onclick, 'aria-label': `Filter for ${nameOf(found)} ${value}` }, text);
 }
 
 /** @param {number} lines @param {number} part */

@@ -54,6 +54,17 @@ export function mostFrequent(texts) {
   return [...counts].sort((a, b) => b[1] - a[1]).map(([text]) => text);
 }
 
+/** Returns the elements of a field's arrays in some lines, the most frequent first. @param {Line[]} lines @param {string} name */
+export function elementsIn(lines, name) {
+  const elements = lines.flatMap((line) => {
+    const own = line.fields.filter(([other]) => other === name);
+    // The parser `json` does not enter arrays, nor the line that Docker wraps.
+    const isInArray = own[0]?.[2] === 'fields' && /^\{(?!"log":)/.test(line.text);
+    return own.length > 1 || isInArray ? own.map(([, value]) => value) : [];
+  });
+  return mostFrequent(elements).filter(Boolean);
+}
+
 /** Returns the stages that extract a field from some lines, or null if none has it. @param {Line[]} lines @param {string} name */
 export function stagesFor(lines, name) {
   const found = lines.flatMap((line) => fieldsOf(line).filter((field) => field.name === name));

@@ -91,7 +91,7 @@ export function reveal(kind, hasChart = false) {
   parts.found.hidden = name !== 'lines' && name !== 'patterns' && name !== 'metric';
   for (const element of [parts.chart, parts.legend, buttons.fields]) element.hidden = !hasChart;
   for (const element of [parts.end, parts.heads, buttons.wrap, buttons.raw]) element.hidden = name !== 'lines';
-  for (const element of [parts.views, buttons.save, buttons.alert]) element.hidden = name === 'metric';
+  for (const element of [parts.views, buttons.save]) element.hidden = name === 'metric';
   parts.why.hidden = name !== 'metric';
   buttons.compare.hidden = !hasChart;
   buttons.order.hidden = kind !== 'lines';

@@ -12,7 +12,7 @@ import { details } from './details.js';
 import { announce, copy, el, show } from './dom.js';
 import { lineDownloads, metricDownloads } from './download.js';
 import { Editor } from './editor.js';
-import { asLabel, namesIn } from './fields.js';
+import { asLabel, elementsIn, namesIn } from './fields.js';
 import { Filters } from './filters.js';
 import { buttons, clearWarnings, notify, parts, refresh, reveal, toggleFields } from './frame.js';
 import { idOf } from './lines.js';
@@ -96,12 +96,18 @@ const actions = {
     ),
   top: (field) => {
     const { label, stage } = asLabel(field);
-    topValues(field.name, sent(withStageOnce(logql, stage), span).text, label, span, (value, isWanted) =>
-      actions.edit((isWanted ? filterFor : filterOut)({ ...field, value })),
-    );
+    const elements = elementsIn(list.lines, field.name);
+    const query = sent(withStageOnce(logql, stage), span).text;
+    const filter = (/** @type {string} */ value, /** @type {boolean} */ isWanted) =>
+      actions.edit((isWanted ? filterFor : filterOut)({ ...field, value, isArray: elements.length > 0 }));
+    topValues(field.name, query, label, span, filter, {
+      elements,
+      ignoresCase: isPlain(state.query) && field.origin !== 'stream',
+    });
   },
   setRange: (range) => go(range),
   columns: () => columnsOf(state),
+  isPlain: () => isPlain(state.query),
   toggleColumn: (name) => {
     const names = columnsOf(state);
     if (names.includes(name)) return setColumns(names.filter((other) => other !== name));
@@ -236,7 +242,7 @@ async function translate(words, signal) {
   parts.became.hidden ||= shownKey !== searchKey();
   const { query: translated, warnings } = await toLogQL(words, span, signal);
   const text = `${translated} ${state.stages}`.trim();
-  const remove = state.stages && el('button', { onclick: () => go({ stages: '' }) }, 'Remove patterns');
+  const remove = state.stages && el('button', { onclick: () => go({ stages: '' }) }, 'Remove added filters');
   const edit = el('button', { onclick: () => ask(text) }, 'Edit as LogQL');
   show(parts.became, el('code', null, text), remove, edit);
   parts.became.hidden = false;

@@ -2,9 +2,9 @@
 
 import { asLabel } from './fields.js';
 import { quote, withMatcher, withStage, withStageOnce } from './logql.js';
-import { isPlain, term, withTerm } from './words.js';
+import { isPlain, term, withSearch, withTerm } from './words.js';
 
-/** @typedef {Pick<import('./fields.js').Field, 'name' | 'value' | 'origin' | 'stage'>} Field */
+/** @typedef {Pick<import('./fields.js').Field, 'name' | 'value' | 'origin' | 'stage'> & { isArray?: boolean }} Field */
 
 /**
  * The changes that views can make to the search.
@@ -17,22 +17,25 @@ import { isPlain, term, withTerm } from './words.js';
  * @property {(range: import('./time.js').Range) => void} setRange
  * @property {(name: string) => void} toggleColumn
  * @property {() => string[]} columns
+ * @property {() => boolean} isPlain whether the search is in plain words
  */
 
 /** @param {Field} field @returns {(text: string) => string} */
-export function filterFor({ name, value, origin, stage }) {
+export function filterFor({ name, value, origin, stage, isArray }) {
   return (text) => {
     if (origin === 'stream') return withMatcher(text, name, '=', value);
     if (isPlain(text)) return withTerm(text, term(name, value));
+    if (isArray) return withSearch(text, term(name, value));
     return withLabelFilter(text, { name, stage }, '=', value);
   };
 }
 
 /** @param {Field} field @returns {(text: string) => string} */
-export function filterOut({ name, value, origin, stage }) {
+export function filterOut({ name, value, origin, stage, isArray }) {
   return (text) => {
     if (isPlain(text)) return withTerm(text, value ? `-${term(name, value)}` : `${name}:*`);
     if (origin === 'stream') return withMatcher(text, name, '!=', value);
+    if (isArray) return withSearch(text, `-${term(name, value)}`);
     return withLabelFilter(text, { name, stage }, '!=', value);
   };
 }

@@ -1,18 +1,19 @@
 // The side list of labels and fields. Each unfolds to its most frequent values in the whole time range.
 
 import { detectedFields } from './api.js';
-import { countLines, hasTooManyValues } from './counts.js';
+import { hasTooManyValues } from './counts.js';
 import { el, show } from './dom.js';
-import { asLabel, fewest, namesIn, stagesFor } from './fields.js';
+import { asLabel, elementsIn, fewest, namesIn, stagesFor } from './fields.js';
 import { needsWholeRange, withStageOnce } from './logql.js';
 import { count, several, short } from './numbers.js';
 import { sent } from './query.js';
 import { filterFor, filterOut } from './refine.js';
 import { columnOf } from './table.js';
 import { writeSpan } from './time.js';
+import { frequentValues } from './top.js';
 
 /** @typedef {import('./lines.js').Line} Line */
-/** @typedef {Omit<import('./refine.js').Field, 'value'> & { values?: number }} Field */
+/** @typedef {Omit<import('./refine.js').Field, 'value'> & { values?: number, elements?: string[] }} Field */
 /** @typedef {{ query: string, span: import('./time.js').Span, signal: AbortSignal, actions: import('./refine.js').Actions }} Search */
 
 /** Number of values that a field shows. */
@@ -72,7 +73,13 @@ export async function sidebar(root, search, lines, isCheap, isWhole = isCheap ||
     isPart && el('button', { class: 'plain', onclick: widen }, 'Use the whole range'),
   );
   const entries = (/** @type {Field[]} */ group) =>
-    group.map((field) => entry(field, search, chosen.get(field.name) ?? telling.includes(field)));
+    group.map((field) =>
+      entry(
+        { ...field, elements: elementsIn(lines, field.name) },
+        search,
+        chosen.get(field.name) ?? telling.includes(field),
+      ),
+    );
   show(
     root,
     el('h2', null, 'Labels'),
@@ -136,22 +143,22 @@ function entry(field, search, open) {
 
 /** @param {Field} field @param {Search} search */
 async function topValues(field, { query, span, signal, actions }) {
-  const { name } = field;
+  const { name, elements = [] } = field;
   const { label, stage } = asLabel(field);
-  // The lines without the field are a group too.
-  const groups = await countLines(sent(withStageOnce(query, stage), span).text, span, signal, label, VALUES_MAX + 1);
-  const top = groups.filter(({ value }) => value);
+  const counted = { name, label, elements, ignoresCase: actions.isPlain() && field.origin !== 'stream' };
+  const top = await frequentValues(sent(withStageOnce(query, stage), span).text, counted, span, signal, VALUES_MAX);
+  const isArray = elements.length > 0;
   if (!top.length) return [el('small', null, 'No values')];
-  const rows = top.slice(0, VALUES_MAX).map(({ value, lines }) => {
+  const rows = top.map(({ value, lines }) => {
     const include = el(
       'button',
-      { title: `Filter for ${name} ${value}`, onclick: () => actions.edit(filterFor({ ...field, value })) },
+      { title: `Filter for ${name} ${value}`, onclick: () => actions.edit(filterFor({ ...field, value, isArray })) },
       el('span', null, value),
       el('small', null, count(lines)),
     );
     include.style.setProperty('--share', `${(100 * lines) / top[0].lines}%`);
     const title = `Filter out ${name} ${value}`;
-    const exclude = () => actions.edit(filterOut({ ...field, value }));
+    const exclude = () => actions.edit(filterOut({ ...field, value, isArray }));
     return el('div', { class: 'top' }, include, el('button', { title, 'aria-label': title, onclick: exclude }, '−'));
   });
   return [el('p', { class: 'scope' }, 'Lines in the whole time range'), ...rows];

@@ -1,4 +1,5 @@
-// The start page: services and labels that have lines, largest first. On an empty server it offers the example and
+// The start page: what is wrong now, and the services and labels that have lines, largest first.
+// On an empty server it offers the example and
 // commands that push a first line, and refreshes as soon as one arrives.
 
 import { ask, labelNames, pushExample, within } from './api.js';
@@ -13,6 +14,7 @@ import { rulesLink } from './rules.js';
 import { savedSearches } from './saved.js';
 import { settings } from './settings.js';
 import { writeTime } from './time.js';
+import { failingServices, firingAlerts } from './trouble.js';
 import { usageLink } from './usage.js';
 
 /** Interval for polling an empty server. */
@@ -37,7 +39,9 @@ export async function start(root, span, actions, signal) {
   const [labels, findings] = await Promise.all([labelNames(span, undefined, signal), lokiNotices(signal)]);
   const names = labels.filter((name) => !name.startsWith('__'));
   const saved = savedSearches(actions.range, actions.go, signal);
-  if (!names.length) return nothing(root, span, [saved, ...findings], actions, signal);
+  const alerts = firingAlerts(signal);
+  if (!names.length) return nothing(root, span, [alerts, saved, ...findings], actions, signal);
+  const failing = names.includes('service_name') && failingServices(span, actions.run, signal);
   const order = ['service_name', 'app', 'namespace', 'job', 'host', 'env', 'container', 'level'];
   const place = (/** @type {string} */ name) => (order.includes(name) ? order.indexOf(name) : order.length);
   names.sort((a, b) => place(a) - place(b) || a.localeCompare(b));
@@ -91,7 +95,12 @@ export async function start(root, span, actions, signal) {
     return found;
   }
 
-  const services = await choose(names[0]);
+  const services = await choose(names[0]).catch((error) => {
+    // Without a tenant or a server, the page has its own remedies.
+    if (signal.aborted || ![400, 429, 500, 504].includes(error.status)) throw error;
+    show(list, el('p', { class: 'problem' }, error.message));
+    return [];
+  });
   // The line that the banner and this page suggest must not take the example away.
   const isNew = services.length === 1 && services[0].value === 'hello';
   const all = el(
@@ -101,6 +110,8 @@ export async function start(root, span, actions, signal) {
   );
   show(
     root,
+    alerts,
+    failing,
     saved,
     el('h2', null, 'Browse by label'),
     el('div', { class: 'choice tabs', role: 'group', 'aria-label': 'By label' }, ...tabs),

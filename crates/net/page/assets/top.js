@@ -6,16 +6,29 @@ import { withStage } from './logql.js';
 import { count, several } from './numbers.js';
 import { plain } from './paint.js';
 import { modal } from './popup.js';
+import { term, withSearch } from './words.js';
 
 /** @typedef {import('./time.js').Span} Span */
 
+/**
+ * @typedef {object} Field
+ * @property {string} name
+ * @property {string} label its name in the query
+ * @property {string[]} [elements] those of its arrays in the loaded lines
+ * @property {boolean} [ignoresCase] whether a filter for a value also finds its other spellings, as plain search does
+ */
+
 const VALUES_MAX = 100;
+
+/** Number of values among which other spellings are looked for, and of the elements of arrays that are counted. */
+const SPELLINGS_MAX = 50;
+const ELEMENTS_MAX = 10;
 
 /**
  * @param {string} title @param {string} query gives its lines the label `name` @param {string} name @param {Span} span
- * @param {(value: string, isWanted: boolean) => void} filter
+ * @param {(value: string, isWanted: boolean) => void} filter @param {Pick<Field, 'elements' | 'ignoresCase'>} [traits]
  */
-export async function topValues(title, query, name, span, filter) {
+export async function topValues(title, query, name, span, filter, traits = {}) {
   const body = el('div', { class: 'totals' }, el('p', { class: 'quiet' }, 'Counting …'));
   const { close, signal } = modal(`Top values of ${title}`, [body]);
   const button = (/** @type {string} */ value, /** @type {boolean} */ isWanted) => {
@@ -27,16 +40,17 @@ export async function topValues(title, query, name, span, filter) {
   };
   try {
     const having = withStage(query, `| ${name}!=""`);
-    const { top, isExact } = await rank(having, name, span, signal);
+    const { top, isExact } = await rank(having, { name: title, label: name, ...traits }, span, signal);
     const listed = top.reduce((sum, { lines }) => sum + lines, 0);
-    const total = top.length < VALUES_MAX ? listed : (await countLines(having, span, signal))[0].lines;
+    const total = (await countLines(having, span, signal))[0]?.lines ?? 0;
     const rows = top.map(({ value, lines }) => [
       el('code', null, plain(value)),
       count(lines),
       overBar(lines / total, `${((100 * lines) / total).toFixed(1)}%`),
       el('span', { class: 'do' }, button(value, true), button(value, false)),
     ]);
-    const rest = total > listed && ` ${count(total - listed)} have other values than these.`;
+    const rest =
+      total > listed && !traits.elements?.length && ` ${count(total - listed)} have other values than these.`;
     const caveat = !isExact && ' There are so many values that the counts are estimates.';
     const note = el(
       'p',
@@ -51,12 +65,40 @@ export async function topValues(title, query, name, span, filter) {
   }
 }
 
-/** @param {string} query @param {string} name @param {Span} span @param {AbortSignal} signal */
-async function rank(query, name, span, signal) {
+/** @param {string} query @param {Field} field @param {Span} span @param {AbortSignal} signal */
+async function rank(query, field, span, signal) {
   try {
-    return { top: await countLines(query, span, signal, name, VALUES_MAX), isExact: true };
+    return { top: await frequentValues(query, field, span, signal, VALUES_MAX), isExact: true };
   } catch (error) {
     if (!hasTooManyValues(error)) throw error;
-    return { top: await countLines(query, span, signal, name, VALUES_MAX, 'approx_topk'), isExact: false };
+    return { top: await countLines(query, span, signal, field.label, VALUES_MAX, 'approx_topk'), isExact: false };
   }
+}
+
+/**
+ * Returns the `most` frequent values of a field, each with the number of lines that a filter for it finds.
+ *
+ * @param {string} query @param {Field} field @param {Span} span @param {AbortSignal} signal @param {number} most
+ */
+export async function frequentValues(query, { name, label, elements = [], ignoresCase }, span, signal, most) {
+  const groups = await countLines(query, span, signal, label, Math.max(most + 1, SPELLINGS_MAX));
+  const keyOf = (/** @type {string} */ value) => (ignoresCase || elements.length ? value.toLowerCase() : value);
+  /** @type {Map<string, { value: string, lines: number }>} */
+  const merged = new Map();
+  for (const { value, lines } of groups.filter(({ value }) => value)) {
+    const earlier = merged.get(keyOf(value));
+    merged.set(keyOf(value), { value: earlier?.value ?? value, lines: lines + (earlier?.lines ?? 0) });
+  }
+  let top = [...merged.values()];
+  if (elements.length) {
+    // A label has only the first element of an array. So each likely element is counted by a search of its own.
+    const limit = Math.min(most, ELEMENTS_MAX);
+    const likely = [...elements.slice(0, limit), ...top.slice(0, limit).map(({ value }) => value)];
+    const counting = [...new Map(likely.map((value) => [keyOf(value), value])).values()].map(async (value) => {
+      const [all] = await countLines(withSearch(query, term(name, value)), span, signal);
+      return { value, lines: all?.lines ?? 0 };
+    });
+    top = await Promise.all(counting);
+  }
+  return top.sort((a, b) => b.lines - a.lines).slice(0, most);
 }

@@ -1,7 +1,7 @@
 // Plain search. The server turns it into LogQL; the page only recognizes it and adds terms to it.
 
 import { ask, within } from './api.js';
-import { parts, tokens, unquote } from './logql.js';
+import { parts, quote, tokens, unquote, withStage } from './logql.js';
 
 /** The start of a selector, or of an unfinished metric query. Their mistakes are for the server to explain. */
 const SELECTOR = /^[\s(]*\{(?!\s*(?:["\d]|'\w*'?\s*:|\w*\s*:(?!\s*")))|\(\s*\{\s*\w+\s*[=!]|vector\(/;
@@ -56,6 +56,11 @@ export function spelled(value) {
 /** Replaces the words of a plain search. @param {string} text @param {string} words */
 export function withWords(text, words) {
   return [split(text).selector, words].filter(Boolean).join(' ');
+}
+
+/** Adds words to LogQL. Unlike a label filter, they test every element of an array. @param {string} query @param {string} words */
+export function withSearch(query, words) {
+  return withStage(query, `| search ${quote(words)}`);
 }
 
 /** Adds a term that every line must meet. @param {string} text @param {string} added */

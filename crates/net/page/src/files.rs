@@ -78,6 +78,7 @@ files![
     "top.js",
     "transports.js",
     "trend.js",
+    "trouble.js",
     "usage.js",
     "words.js",
 ];

@@ -3496,6 +3496,9 @@ pub struct ValuesRequest {
     /// True if fields keep their characters beyond ASCII. Frontends of release 1.1.0 know only their labels.
     #[prost(bool, tag = "103")]
     pub own_names: bool,
+    /// Also asks for the templates of values, and for the buckets of numbers.
+    #[prost(bool, tag = "2")]
+    pub derives: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FieldValue {
@@ -3585,6 +3588,9 @@ pub struct ValueCounts {
     pub seen_values: u64,
     #[prost(message, repeated, tag = "4")]
     pub fields: ::prost::alloc::vec::Vec<FieldCounts>,
+    /// Confirms `derives`.
+    #[prost(bool, tag = "5")]
+    pub has_derived: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FieldCounts {
@@ -3598,6 +3604,11 @@ pub struct FieldCounts {
     /// The most lines of a value that is not listed.
     #[prost(uint64, tag = "4")]
     pub unlisted_max: u64,
+    /// The buckets of numbers, and the lines of each.
+    #[prost(uint32, repeated, tag = "5")]
+    pub buckets: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint64, repeated, tag = "6")]
+    pub bucket_lines: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TextCount {

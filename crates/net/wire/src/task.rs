@@ -259,6 +259,8 @@ pub enum SurveyKind {
         only: Vec<(String, String)>,
         /// True if fields keep their characters beyond ASCII. Frontends of release 1.1.0 know only their labels.
         own_names: bool,
+        /// Whether to count the templates of values and the buckets of numbers too.
+        derives: bool,
     },
     /// Representative lines.
     Examples {
@@ -366,10 +368,11 @@ mod tests {
                 Question::Fields(pb::FieldsRequest { name: None, limit: 4, all: true, own_names: true }),
             ),
             (
-                SurveyKind::Values { only: vec![("f".into(), "v".into())], own_names: true },
+                SurveyKind::Values { only: vec![("f".into(), "v".into())], own_names: true, derives: true },
                 Question::Values(pb::ValuesRequest {
                     only: vec![pb::FieldValue { field: "f".into(), value: "v".into() }],
                     own_names: true,
+                    derives: true,
                 }),
             ),
             (SurveyKind::Examples { limit: 4 }, Question::Examples(4)),

@@ -13,7 +13,7 @@ mod survey;
 mod usage;
 mod volume;
 
-pub(crate) use contrast::{Contrast, ContrastRequest, run_contrast};
+pub(crate) use contrast::{Contrast, ContrastRequest, Finding, run_contrast};
 pub(crate) use detected::{Detected, detect_fields, detected_labels};
 pub(crate) use patterns::{PatternSeries, Patterns, costly_patterns, find_patterns};
 pub(crate) use reasons::Inquiry;

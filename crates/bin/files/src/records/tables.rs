@@ -10,7 +10,10 @@ use csv::{ByteRecord, ReaderBuilder};
 use skald_timestamps::FIELDS;
 
 use super::{lookahead::Lookahead, object::object};
-use crate::{lines::{Chunks, LINE_BYTES_MAX, Lines, without_ending}, times::column_zone};
+use crate::{
+    lines::{Chunks, LINE_BYTES_MAX, Lines, without_ending},
+    times::column_zone,
+};
 
 const DELIMITERS: [u8; 4] = *b"|\t;,";
 

@@ -23,7 +23,8 @@ pub(crate) fn of_name(name: &str) -> Option<String> {
 /// Returns `value` with `zone`, if it is a time that has no zone of its own.
 pub(crate) fn added(value: &str, zone: &str) -> Option<String> {
     let has_zone = |text: &str| Some(Written::parse(text)?.time.has_zone());
-    Some(format!("{value} {zone}")).filter(|with_zone| has_zone(value) == Some(false) && has_zone(with_zone) == Some(true))
+    Some(format!("{value} {zone}"))
+        .filter(|with_zone| has_zone(value) == Some(false) && has_zone(with_zone) == Some(true))
 }
 
 #[cfg(test)]

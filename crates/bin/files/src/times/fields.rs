@@ -8,7 +8,10 @@ use skald_http_formats::push::json_fields;
 use skald_model::Timestamp;
 use skald_timestamps::{CERTAIN_FIELDS, FIELDS, exact, of_value, word_starts};
 
-use super::{column_zone, written::{Form, Written, is_date}};
+use super::{
+    column_zone,
+    written::{Form, Written, is_date},
+};
 
 /// Unknown fields are looked for in this many records, down to this depth, and up to this number.
 const SEARCHED_RECORDS_MAX: usize = 20;

@@ -128,7 +128,8 @@ impl<'a> Written<'a> {
         // Windows Update writes `22:17:58:914-0700`. Without a zone, such a number may be a part of the message.
         if let Some((millis, after)) = rest.strip_prefix(b":").and_then(|rest| number::<i64>(rest, 3..=3))
             && let (with_zone, after) = formats::suffixes(time, after, false)
-            && with_zone.has_zone() && !time.has_zone()
+            && with_zone.has_zone()
+            && !time.has_zone()
         {
             let clock = time.clock.saturating_add(jiff::SignedDuration::from_millis(millis));
             return Some(Self::new(form, Time { clock, ..with_zone }).ending(text, remainder(text, after)?));

@@ -89,14 +89,27 @@ pub(crate) struct ContrastArgs {
     /// Compare the lines that pass these filters with the others, for example 'status>=500' or '|= "timeout"'
     #[arg(long = "where", value_name = "FILTERS")]
     pub(crate) condition: Option<String>,
-    /// Compare with the same range this much earlier, for example 7d
-    #[arg(long, value_name = "DURATION", value_parser = values::parse_duration, conflicts_with = "condition")]
-    pub(crate) against: Option<Duration>,
+    /// Compare with the same range this much earlier, for example 7d. With 'services', compare with the other lines of the
+    /// services that the lines come from
+    #[arg(long, value_name = "DURATION", value_parser = parse_baseline, conflicts_with = "condition")]
+    pub(crate) against: Option<String>,
+    /// Also compare templates of values, ranges of numbers, messages and syslog headers, and list likely causes first, as the
+    /// web UI does
+    #[arg(long)]
+    pub(crate) deep: bool,
     /// Maximum number of values to show, largest difference first; at most 1000
     #[arg(long, value_name = "N", default_value_t = 20)]
     pub(crate) limit: u64,
     #[command(flatten)]
     pub(crate) range: RangeArgs,
+}
+
+fn parse_baseline(text: &str) -> Result<String, String> {
+    if text == "services" {
+        Ok(text.to_owned())
+    } else {
+        Ok(format!("{}ms", values::parse_duration(text)?.as_millis()))
+    }
 }
 
 #[derive(Debug, Args)]

@@ -25,6 +25,8 @@ struct Contrast {
     fields: u64,
     values: Vec<Value>,
     skipped: Vec<String>,
+    #[serde(default)]
+    deep: bool,
 }
 
 #[derive(Debug, Deserialize, Serialize)]
@@ -36,6 +38,27 @@ struct Value {
     selected_share: f64,
     baseline_share: f64,
     filter: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    kind: String,
+    /// The values that select the same lines.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    same: Vec<Value>,
+}
+
+impl Value {
+    fn with_same(&self) -> impl Iterator<Item = &Self> {
+        [self].into_iter().chain(&self.same)
+    }
+
+    fn text(&self) -> String {
+        let Self { field, value, .. } = self;
+        match &*self.kind {
+            "range" => format!("{field} is {value}"),
+            "template" => format!("{field} is like {}", quote(value)),
+            "pattern" => format!("the line is like {}", quote(value)),
+            _ => format!("{field}={}", quote(value)),
+        }
+    }
 }
 
 /// Runs `contrast`.
@@ -51,19 +74,24 @@ pub(crate) async fn run(session: &Session, args: &ContrastArgs) -> anyhow::Resul
         ("limit", if args.limit == 0 { u32::MAX.into() } else { args.limit }.to_string()),
     ];
     params.extend(args.condition.clone().map(|condition| ("where", condition)));
-    params.extend(args.against.map(|shift| ("against", format!("{}ms", shift.as_millis()))));
-    let response: Envelope<Contrast> = session.client.get("loki/api/v1/contrast", params).await?;
+    params.extend(args.against.clone().map(|baseline| ("against", baseline)));
+    params.extend(args.deep.then(|| ("deep", "true".to_owned())));
+    let mut response: Envelope<Contrast> = session.client.get("loki/api/v1/contrast", params).await?;
+    let has_baseline = args.condition.is_some() || args.against.is_some();
+    if args.deep && !response.data.deep {
+        let reason = if has_baseline { "the server is too old for it" } else { "it needs --where or --against" };
+        response.warnings.push(format!("--deep has no effect, because {reason}"));
+    }
     session.report(&response.warnings, None);
     let contrast = response.data;
     if !contrast.skipped.is_empty() {
         session.notes.print(&format!("Not compared, for too many values: {}", contrast.skipped.join(", ")));
     }
     let text = match session.mode {
-        Mode::Default => {
-            let has_baseline = args.condition.is_some() || args.against.is_some();
-            render(&contrast, has_baseline, response.warnings.is_empty(), session.palette.heading())
+        Mode::Default => render(&contrast, has_baseline, response.warnings.is_empty(), session.palette.heading()),
+        Mode::Raw => {
+            contrast.values.iter().flat_map(Value::with_same).map(|value| format!("{}\n", value.filter)).collect()
         }
-        Mode::Raw => contrast.values.iter().map(|value| format!("{}\n", value.filter)).collect(),
         Mode::Jsonl => {
             let lines = contrast.values.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
             lines.iter().map(|line| format!("{line}\n")).collect()
@@ -83,13 +111,13 @@ fn render(contrast: &Contrast, has_baseline: bool, is_complete: bool, heading: S
         let is_compared = has_baseline && is_complete && *fields > 0;
         return if is_compared { format!("Nothing differs beyond chance.\n{totals}") } else { totals };
     }
-    let row = |value: &Value| -> Vec<Cell> {
+    let row = |(place, value): (usize, &Value)| -> Vec<Cell> {
         let percent = |share: f64| format!("{:.1}%", 100.0 * share);
         let mut cells = vec![value.selected.to_string(), percent(value.selected_share)];
         if has_baseline {
             cells.extend([value.baseline.to_string(), percent(value.baseline_share)]);
         }
-        cells.push(format!("{}={}", value.field, quote(&value.value)));
+        cells.push(if place == 0 { value.text() } else { format!("  same lines: {}", value.text()) });
         cells.into_iter().map(|cell| (cell, Style::new())).collect()
     };
     let mut headings = vec![(if has_baseline { "Selected" } else { "Lines" }, Align::Right), ("Share", Align::Right)];
@@ -97,5 +125,9 @@ fn render(contrast: &Contrast, has_baseline: bool, is_complete: bool, heading: S
         headings.extend([("Baseline", Align::Right), ("Share", Align::Right)]);
     }
     headings.push(("Value", Align::Left));
-    table::render(&headings, &values.iter().map(row).collect::<Vec<_>>(), heading) + &totals
+    table::render(
+        &headings,
+        &values.iter().flat_map(|value| value.with_same().enumerate()).map(row).collect::<Vec<_>>(),
+        heading,
+    ) + &totals
 }

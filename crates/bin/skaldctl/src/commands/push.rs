@@ -281,7 +281,8 @@ impl<'a> Push<'a> {
             for (is_warning, line) in self.summary.lines() {
                 if is_warning { self.pusher.warn(&line) } else { self.pusher.note(&line) }
             }
-            let link = self.streams.link(self.session.client.page_url(), tenant).filter(|_| !self.pusher.was_all_refused());
+            let link =
+                self.streams.link(self.session.client.page_url(), tenant).filter(|_| !self.pusher.was_all_refused());
             let outcome = self.pusher.finish(self.streams.files());
             if let Some(link) = link {
                 self.session.notes.print(&format!("see them at {link}"));

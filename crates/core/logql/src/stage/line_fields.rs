@@ -28,6 +28,8 @@ pub struct Field<'a> {
     pub value: &'a [u8],
     /// The parser of LogQL that also finds it, under its [label](field_names::label).
     pub parser: Option<FieldParser>,
+    /// True if it lies within an array.
+    pub is_element: bool,
     /// True if colour codes were removed from its line.
     is_uncolored: bool,
 }
@@ -79,9 +81,9 @@ fn unwrapped_fields(line: &[u8], visit: &mut Visit<'_>, wrapped: &mut Option<Vec
     }
     let mut rest = line;
     if let Ok(Some(request)) = access::read(line) {
-        request
-            .fields()
-            .for_each(|(name, place)| visit(Field { name, value: &line[place], parser: None, is_uncolored: false }));
+        request.fields().for_each(|(name, place)| {
+            visit(Field { name, value: &line[place], parser: None, is_element: false, is_uncolored: false })
+        });
         rest = &line[request.free_text..];
     }
     if memchr(b'=', rest).is_some() {
@@ -116,7 +118,13 @@ fn pairs(line: &[u8], visit: &mut Visit<'_>) {
     logfmt::for_each_pair(&plain, &mut |key, value| {
         let is_parsed = !is_uncolored || uncolored_keys.binary_search_by(|it| it[..].cmp(key)).is_ok();
         if let Some(name) = name_of_key(key) {
-            visit(Field { name: &name, value, parser: is_parsed.then_some(FieldParser::Logfmt), is_uncolored });
+            visit(Field {
+                name: &name,
+                value,
+                parser: is_parsed.then_some(FieldParser::Logfmt),
+                is_element: false,
+                is_uncolored,
+            });
         }
     });
 }

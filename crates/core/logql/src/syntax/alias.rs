@@ -64,7 +64,8 @@ pub fn may_have_alias(query: &str) -> bool {
 impl LogExpr {
     /// Returns the first name of an alias in the label filters of a [stored query](crate::parse_stored), or the like in a search.
     pub fn literal_alias(&self) -> Option<&'static str> {
-        let compares_levels = |stage: &Stage| matches!(stage, Stage::Search(it) if super::search::expand_levels(&it.text) != it.text);
+        let compares_levels =
+            |stage: &Stage| matches!(stage, Stage::Search(it) if super::search::expand_levels(&it.text) != it.text);
         if self.stages.iter().any(compares_levels) {
             return Some("a comparison of levels");
         }

@@ -157,7 +157,8 @@ struct Lexer<'a> {
 impl<'a> Lexer<'a> {
     fn run(text: &'a str, has_groups: bool) -> Self {
         let (groups, tokens, level_lists) = Default::default();
-        let mut lexer = Self { rest: text.trim_start(), has_groups, groups, tokens, has_name_beyond_ascii: false, level_lists };
+        let mut lexer =
+            Self { rest: text.trim_start(), has_groups, groups, tokens, has_name_beyond_ascii: false, level_lists };
         while !lexer.rest.is_empty() && lexer.tokens.len() <= TOKENS_MAX {
             let token = lexer.token();
             lexer.tokens.push(token);
@@ -369,7 +370,15 @@ mod tests {
         ] {
             assert_eq!(expand_levels(text), expect.replace('$', WORST));
         }
-        for same in ["level:>=40", "level:>unknown", "level:>fatal", "a:>warn", "level:=>warn", "\"level:>warn\"", "(a level:>warn"] {
+        for same in [
+            "level:>=40",
+            "level:>unknown",
+            "level:>fatal",
+            "a:>warn",
+            "level:=>warn",
+            "\"level:>warn\"",
+            "(a level:>warn",
+        ] {
             assert_eq!(expand_levels(same), same);
         }
     }

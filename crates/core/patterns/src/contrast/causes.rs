@@ -74,11 +74,14 @@ pub fn causes_first(values: Vec<ValueLines>, sides: Comparison, is_label: impl F
     listed
 }
 
+pub(super) fn is_level_or_message(field: &str) -> bool {
+    [&LEVEL_FIELDS[..], &OTHER_LEVEL_FIELDS, &MESSAGE_FIELDS].iter().any(|names| is_among(names, field))
+}
+
 fn kind(found: &ValueLines, totals: Lines) -> Kind {
-    let symptoms = [&LEVEL_FIELDS[..], &OTHER_LEVEL_FIELDS, &MESSAGE_FIELDS];
     if found.value.is_empty() || gap(found.lines, totals) < 0 {
         Kind::Absence
-    } else if symptoms.iter().any(|names| is_among(names, &found.field)) {
+    } else if is_level_or_message(&found.field) {
         Kind::Symptom
     } else {
         Kind::Rise

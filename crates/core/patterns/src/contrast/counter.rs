@@ -10,7 +10,7 @@ use skald_model::{
     is_label_name,
 };
 
-use super::{ValueCounts, counts::is_time};
+use super::{ALL_ELEMENTS, ValueCounts, counts::is_time};
 use crate::naming::{Numbered, Record, ShapeNames, add_to, labels_beyond_ascii, shown_metadata, text};
 
 /// A collector of [`ValueCounts`].
@@ -30,6 +30,8 @@ pub struct ValueCounter {
     line: u64,
     /// The only fields that are counted, if there are such.
     wanted: BTreeSet<String>,
+    /// Those of them whose arrays count with all elements. Groups would have only the first.
+    arrays: BTreeSet<String>,
     /// Those of them that were seen within an object that storage keeps whole.
     nested: BTreeSet<String>,
     /// Those that stored rows contribute to only through [`ValueCounter::add_groups`].
@@ -45,6 +47,7 @@ impl ValueCounter {
             counts: if only.is_empty() { ValueCounts::default() } else { ValueCounts::only(pairs) },
             weight: 1,
             wanted: names.iter().map(|&name| name.to_owned()).collect(),
+            arrays: only.iter().filter(|(_, value)| value == ALL_ELEMENTS).map(|(name, _)| name.clone()).collect(),
             nested: BTreeSet::new(),
             grouped: BTreeSet::new(),
             has_own_labels: !log.only_selects(),
@@ -77,7 +80,7 @@ impl ValueCounter {
             {
                 match self.array_labels.iter().any(|label| label == name).then(|| elements(value)).flatten() {
                     Some(elements) => {
-                        self.counts.add_all(name, elements.iter().map(String::as_str), weight, 0, self.line)
+                        elements.iter().for_each(|it| self.counts.add_field(name, it, weight, 0, (self.line, true)));
                     }
                     None => self.counts.add(name, value, weight, 0, self.line),
                 }
@@ -117,7 +120,8 @@ impl ValueCounter {
             // Only the first value of a name counts, and that of a label or of metadata is counted already.
             let is_counted = name != own && record.is_taken(&name);
             if !is_counted && !left_out.contains(&*name) {
-                self.counts.add(&name, &text(field.value), self.weight, bit_of(field.exact_parser()), self.line);
+                let (parser, place) = (bit_of(field.exact_parser()), (self.line, field.is_element));
+                self.counts.add_field(&name, &text(field.value), self.weight, parser, place);
             }
         });
     }
@@ -159,7 +163,7 @@ impl ValueSink for ValueCounter {
 
     /// Counts the fields whose value is the same in all rows. Returns no fields if it needs the lines.
     fn shape(&mut self, labels: &Labels, shape: &dyn LineShape, rows: u64) -> ShapeFields {
-        let Self { counts, shapes, numbered, wanted, nested, grouped, .. } = self;
+        let Self { counts, shapes, numbered, wanted, arrays, nested, grouped, .. } = self;
         let rows = rows * self.weight;
         shapes.with(labels, shape, |named| {
             // Only a line tells which value of a repeated key is its first.
@@ -172,7 +176,7 @@ impl ValueSink for ValueCounter {
             fields.slots.extend(named.containers.iter().map(|(number, field)| (field.value.slots[0], *number)));
             for (_, container) in &named.containers {
                 let inner = wanted
-                    .iter()
+                    .difference(arrays)
                     .filter(|name| is_member(name, &Naming::Own.of(&container.name)) && !nested.contains(*name));
                 nested.extend(inner.cloned().collect::<Vec<_>>());
             }
@@ -202,9 +206,9 @@ impl ValueSink for ValueCounter {
         if field >= FIRST_CONTAINER {
             self.line += 1;
             let line = self.shapes.line_of(field, value);
-            return self.shapes.fields_in(field, &line, |name, value, parser| {
+            return self.shapes.fields_in(field, &line, |name, value, parser, is_element| {
                 if !self.grouped.contains(name) {
-                    self.counts.add(name, &text(value), rows, bit_of(parser), self.line);
+                    self.counts.add_field(name, &text(value), rows, bit_of(parser), (self.line, is_element));
                 }
             });
         }

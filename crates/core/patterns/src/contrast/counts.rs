@@ -6,15 +6,18 @@
 //!
 //! Identifiers take most of the room. Their fields forget first, so that all others stay exact and need no second pass.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
-use rapidhash::fast::RandomState;
+use rapidhash::{fast::RandomState, v3::rapidhash_v3};
+
+use super::derived::{self, Buckets, Derived};
 
 /// Limit on the memory of the counts.
 pub const BYTES_MAX: usize = 16 << 20;
 /// Memory of a value and of a field, apart from their texts.
 const VALUE_BYTES: usize = 80;
 const FIELD_BYTES: usize = 320;
+const BUCKET_BYTES: usize = 24;
 
 /// A field with more values is among the first to forget some.
 const FEW_VALUES_MAX: usize = 256;
@@ -23,6 +26,11 @@ const FEW_VALUES_MAX: usize = 256;
 const VALUE_BYTES_MAX: usize = 2048;
 /// Stands for the values that are too long to compare.
 pub const LONG_VALUE: &str = "\0long";
+
+/// The bit of [`FieldCounts::parsers`] for a field of which some line has several elements. No parser gives them all.
+pub const ARRAY: u32 = 1 << 3;
+/// Among the values that are [counted alone](ValueCounts::only), this asks for all elements of a field's arrays.
+pub const ALL_ELEMENTS: &str = "\0elements";
 
 /// A number of lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -59,8 +67,12 @@ pub struct FieldCounts {
     pub values: HashMap<Box<str>, Count, RandomState>,
     /// The most lines that a value can have if it is not listed.
     pub unlisted_max: u64,
+    /// The lines with a number, a duration or a size. They are never forgotten before their field.
+    pub buckets: Buckets,
     /// The number of the last line that had it.
     last_line: u64,
+    /// The hash of its first value in that line, if that was an element of an array.
+    first_element: Option<u64>,
 }
 
 impl FieldCounts {
@@ -80,6 +92,7 @@ impl FieldCounts {
             *count = count.plus(other.values.remove(value).unwrap_or(theirs));
         }
         self.values.extend(other.values.into_iter().map(|(value, count)| (value, count.plus(ours))));
+        other.buckets.into_iter().for_each(|(bucket, lines)| *self.buckets.entry(bucket).or_default() += lines);
         self.present = self.present.plus(other.present);
         self.parsers |= other.parsers;
         self.unlisted_max += other.unlisted_max;
@@ -103,7 +116,15 @@ pub struct ValueCounts {
     pub unlisted_max: u64,
     /// The number of values that were listed at some time.
     pub seen_values: u64,
+    /// Whether to count the [derived](Derived) values too.
+    pub derives: bool,
+    /// True if the derived values of some lines are missing, because their querier is too old.
+    pub lacks_derived: bool,
     fields: HashMap<Box<str>, FieldCounts, RandomState>,
+    /// The line of the last further element of an array, and the hashes of its further elements with their names.
+    elements: (u64, HashSet<u64, RandomState>),
+    /// The key of the last template.
+    key: String,
     bytes: usize,
     /// True if only the listed values are counted.
     is_closed: bool,
@@ -128,9 +149,12 @@ impl ValueCounts {
     /// Returns the lines with a value. The empty one stands for the lines without the field.
     pub fn get(&self, name: &str, value: &str) -> Count {
         let unlisted = FieldCounts::unlisted(self.unlisted_max);
-        let FieldCounts { present, values, unlisted_max, .. } = self.fields.get(name).unwrap_or(&unlisted);
+        let FieldCounts { present, values, unlisted_max, buckets, .. } = self.fields.get(name).unwrap_or(&unlisted);
         if value.is_empty() {
             return Count { lines: self.lines.saturating_sub(present.most()), missed: present.missed };
+        }
+        if let Some(Derived::Range(range)) = Derived::of(value) {
+            return Count { lines: buckets.range(range).map(|(_, lines)| lines).sum(), missed: present.missed };
         }
         values.get(value).copied().unwrap_or(Count::at_most(*unlisted_max))
     }
@@ -143,24 +167,23 @@ impl ValueCounts {
     /// Counts `lines` with a field's value, which `parsers` find. If they are one line with this `number`, which is not 0,
     /// only its first value of the field counts.
     pub(super) fn add(&mut self, name: &str, value: &str, lines: u64, parsers: u32, number: u64) {
-        self.add_all(name, [value].into_iter(), lines, parsers, number);
+        self.add_field(name, value, lines, parsers, (number, false));
     }
 
-    /// Like [`ValueCounts::add`], for the distinct elements of an array.
-    pub(super) fn add_all<'v>(
+    /// Like [`ValueCounts::add`]. If the first value of a line `is_element` of an array, each other element counts once too.
+    pub(super) fn add_field(
         &mut self,
         name: &str,
-        values: impl Iterator<Item = &'v str>,
+        value: &str,
         lines: u64,
         parsers: u32,
-        number: u64,
+        (number, is_element): (u64, bool),
     ) {
-        let mut values = values.filter(|value| !value.is_empty()).peekable();
-        if values.peek().is_none() || lines == 0 {
+        if value.is_empty() || lines == 0 {
             return;
         }
+        let hash = is_element.then(|| rapidhash_v3(value.as_bytes()));
         let field = match self.fields.get_mut(name) {
-            Some(field) if number > 0 && field.last_line == number => return,
             Some(field) => field,
             None if self.is_closed => return,
             None => {
@@ -168,20 +191,48 @@ impl ValueCounts {
                 self.fields.entry(name.into()).or_insert(FieldCounts::unlisted(self.unlisted_max))
             }
         };
-        field.present.lines += lines;
-        field.parsers |= parsers;
-        field.last_line = number;
+        if number == 0 || field.last_line != number {
+            field.present.lines += lines;
+            field.parsers |= parsers;
+            (field.last_line, field.first_element) = (number, hash);
+        } else {
+            let Some((hash, first)) = hash.zip(field.first_element) else { return };
+            if self.elements.0 != number {
+                self.elements.0 = number;
+                self.elements.1.clear();
+            }
+            // Labels of `json` with `[*]` have no parser, and their filters test every element.
+            let is_wanted = !self.is_closed || parsers == 0 || field.values.contains_key(ALL_ELEMENTS);
+            if !is_wanted
+                || hash == first
+                || !self.elements.1.insert(hash ^ rapidhash_v3(name.as_bytes()).rotate_left(1))
+            {
+                return;
+            }
+            field.parsers |= if parsers == 0 { 0 } else { ARRAY };
+        }
+        let mut count = |field: &mut FieldCounts, value: &str| match field.values.get_mut(value) {
+            Some(count) => count.lines += lines,
+            None if self.is_closed => {}
+            None => {
+                field.values.insert(value.into(), Count { lines, missed: field.unlisted_max });
+                self.bytes += VALUE_BYTES + value.len();
+                self.seen_values += 1;
+            }
+        };
         // Times differ between any two ranges, and are mostly distinct.
-        let values = values.filter(|value| !is_time(value));
-        for value in values.map(|value| if value.len() > VALUE_BYTES_MAX { LONG_VALUE } else { value }) {
-            match field.values.get_mut(value) {
-                Some(count) => count.lines += lines,
-                None if self.is_closed => {}
-                None => {
-                    field.values.insert(value.into(), Count { lines, missed: field.unlisted_max });
-                    self.bytes += VALUE_BYTES + value.len();
-                    self.seen_values += 1;
-                }
+        if !is_time(value) {
+            count(field, if value.len() > VALUE_BYTES_MAX { LONG_VALUE } else { value });
+        }
+        // The ranges and templates of several elements would count their line several times.
+        if self.derives && !(is_element && parsers == 0) {
+            if derived::template(value, &mut self.key) {
+                count(field, &self.key);
+            }
+            if let Some(bucket) = derived::bucket(value) {
+                let sum = field.buckets.entry(bucket).or_default();
+                self.bytes += if *sum == 0 { BUCKET_BYTES } else { 0 };
+                *sum += lines;
             }
         }
         self.shrink_to(BYTES_MAX);
@@ -203,6 +254,7 @@ impl ValueCounts {
         self.lines += other.lines;
         self.unlisted_max += other.unlisted_max;
         self.seen_values += other.seen_values;
+        self.lacks_derived |= other.lacks_derived;
         self.measure();
         self.shrink_to(BYTES_MAX);
     }
@@ -240,7 +292,10 @@ impl ValueCounts {
 
     fn measure(&mut self) {
         let of_field = |(name, field): (&str, &FieldCounts)| {
-            FIELD_BYTES + name.len() + field.values.keys().map(|value| VALUE_BYTES + value.len()).sum::<usize>()
+            FIELD_BYTES
+                + name.len()
+                + field.buckets.len() * BUCKET_BYTES
+                + field.values.keys().map(|value| VALUE_BYTES + value.len()).sum::<usize>()
         };
         self.bytes = self.fields().map(of_field).sum();
     }

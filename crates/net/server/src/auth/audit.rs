@@ -43,7 +43,7 @@ const OTHERS: &[&[&str]] = &[
     // The times that are read.
     &["start", "end", "time", "since", "step", "against", "baseline_start", "baseline_end", "cursor", "at"],
     // The lines, labels and fields that are returned.
-    &["limit", "line_limit", "field_limit", "direction", "interval", "by", "targetLabels", "columns", "order"],
+    &["limit", "line_limit", "field_limit", "direction", "interval", "by", "targetLabels", "columns", "order", "deep"],
     // The time range of a saved search.
     &["from", "to"],
     // The rules that are listed.

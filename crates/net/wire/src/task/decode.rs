@@ -141,9 +141,9 @@ impl TryFrom<pb::SurveyTask> for SurveyTask {
             Question::Fields(pb::FieldsRequest { name, limit, all, own_names }) => {
                 SurveyKind::Fields { name, limit, all, own_names }
             }
-            Question::Values(pb::ValuesRequest { only, own_names }) => {
+            Question::Values(pb::ValuesRequest { only, own_names, derives }) => {
                 let only = only.into_iter().map(|only| (only.field, only.value)).collect();
-                SurveyKind::Values { only, own_names }
+                SurveyKind::Values { only, own_names, derives }
             }
             Question::Examples(limit) => SurveyKind::Examples { limit },
             Question::Counts(pb::CountsRequest { patterns, step_ns }) => SurveyKind::Counts { patterns, step_ns },

@@ -151,7 +151,9 @@ impl From<PushError> for ApiError {
             PushError::Aborted(text) => Self::push(StatusCode::BAD_REQUEST, shorten(text)),
             PushError::TooLarge(text) => Self::body_too_large(text),
             PushError::Rejected(RejectedLines { partial: true, text, .. }) => Self::push(StatusCode::BAD_REQUEST, text),
-            PushError::Rejected(rejection) => Self::push(StatusCode::BAD_REQUEST, rejection.text).with_code(ErrorCode::NothingStored),
+            PushError::Rejected(rejection) => {
+                Self::push(StatusCode::BAD_REQUEST, rejection.text).with_code(ErrorCode::NothingStored)
+            }
             PushError::Limited(text) => Self::rate_limited(text, RETRY_AFTER),
             PushError::Blocked(rejection) => {
                 Self::push(StatusCode::from_u16(BLOCKED).unwrap_or(StatusCode::FORBIDDEN), rejection.text)

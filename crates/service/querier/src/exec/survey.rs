@@ -33,9 +33,10 @@ pub(crate) async fn survey(attempt: &Arc<Attempt>, task: &SurveyTask) -> Result<
             let fields = Fields::new(name, limit, all).named(naming(own_names));
             run(attempt, task, move |_, _| Ok(FieldDetector::new(fields, bytes_max))).await
         }
-        SurveyKind::Values { only, own_names } => {
+        SurveyKind::Values { only, own_names, derives } => {
             let naming = naming(own_names);
-            run(attempt, task, move |attempt, expr| ValueSurvey::new(expr, &only, naming, &attempt.budget)).await
+            run(attempt, task, move |attempt, expr| ValueSurvey::new(expr, &only, naming, derives, &attempt.budget))
+                .await
         }
         SurveyKind::Examples { limit } => run(attempt, task, move |_, _| Ok(ExampleSurvey::new(limit))).await,
         SurveyKind::Counts { patterns, step_ns } => {

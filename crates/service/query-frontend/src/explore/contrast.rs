@@ -2,7 +2,7 @@
 //!
 //! The first of two `passes` counts all values of both `sides` in bounded memory, in a sample if a side is large. The second
 //! counts the few that may be listed, if the first has only bounds or estimates for them, so that all counts of a response
-//! are exact. [`skald_patterns::contrast`] judges them.
+//! are exact. [`skald_patterns::contrast`] judges them. A deep contrast also compares the messages of plain `text`.
 
 mod complement;
 mod count;
@@ -10,6 +10,7 @@ mod passes;
 mod request;
 mod services;
 mod sides;
+mod text;
 
 use std::{collections::BTreeSet, sync::atomic::Ordering};
 
@@ -22,13 +23,14 @@ use skald_logql::{
     },
 };
 use skald_model::{Direction, TimeRange};
-use skald_patterns::contrast::{Lines, ValueCounts, ValueLines, is_telling};
+use skald_patterns::contrast::{ARRAY, Derived, LINE, Lines, ValueCounts, ValueLines, is_telling};
 
 use count::LineSet;
 use passes::FirstPass;
-use request::Baseline;
 pub(crate) use request::ContrastRequest;
+use request::{Baseline, Order};
 use sides::{Candidates, Sides};
+use text::TextValues;
 
 use crate::{
     dispatch::check_size,
@@ -47,14 +49,29 @@ const SAMPLED: &str =
 const OLD_QUERIER: &str =
     "fields with names beyond ASCII are left out until all queriers are upgraded, so more may differ";
 
+const NOT_DERIVED: &str = "templates and ranges are left out until all queriers are upgraded, so more may differ";
+
+const MANY_MESSAGES: &str = "only the most frequent messages were compared, so more may differ";
+
+/// A listed value.
+pub(crate) struct Finding {
+    /// With the text of a template or a range.
+    pub(crate) value: ValueLines,
+    /// `value`, `element`, `template`, `range`, `pattern` or `header`.
+    pub(crate) kind: &'static str,
+    /// The stages that select its lines.
+    pub(crate) filter: String,
+}
+
 /// The result of a contrast.
 #[derive(Default)]
 pub(crate) struct Contrast {
     pub(crate) totals: Lines,
     /// Number of fields that were compared.
     pub(crate) fields: usize,
-    /// Each value with the stages that select its lines.
-    pub(crate) values: Vec<(ValueLines, String)>,
+    /// The values of each row, of which there is at least one.
+    pub(crate) rows: Vec<Vec<Finding>>,
+    pub(crate) is_deep: bool,
     /// The fields of which values were left out, because of their number or their length.
     pub(crate) skipped: Vec<String>,
     /// The services whose other lines are the baseline, if it is narrowed to some.
@@ -81,10 +98,12 @@ pub(crate) async fn run_contrast(
         None => Vec::new(),
     };
     tested.extend(bound_fields(&query, &tested));
-    let Some(range) = range else { return Ok(Contrast::default()) };
-    let sets = line_sets(engine, request, &query, range, &baseline, condition).await?;
+    let is_deep = order == Order::Deep;
+    let Some(range) = range else { return Ok(Contrast { is_deep, ..Contrast::default() }) };
+    let sets = line_sets(engine, request, &query, (range, is_deep), &baseline, condition).await?;
     let FirstPass { sets, sides, services, is_sampled, is_selection_sampled } =
         first_pass(engine, request, &query, sets, &baseline).await?;
+    let has_text = is_deep && text::is_plain(&sides.selected);
     let has_old_querier = || request.has_old_querier.load(Ordering::Relaxed);
     let beyond_ascii = beyond_ascii(&sides);
     tested.extend(beyond_ascii.iter().filter(|_| has_old_querier()).cloned());
@@ -105,7 +124,7 @@ pub(crate) async fn run_contrast(
     if totals.selected == 0 || baseline != Baseline::None && totals.baseline == 0 {
         let side = if totals.selected == 0 { "selection" } else { "baseline" };
         let warnings = vec![format!("the {side} has no lines, so there is nothing to compare")];
-        return Ok(Contrast { totals, services, warnings, ..Contrast::default() });
+        return Ok(Contrast { totals, services, is_deep, warnings, ..Contrast::default() });
     }
     if !found.unsure.is_empty() {
         second_pass(&engine.dispatcher, request, &sets, &baseline, &mut found, None).await?;
@@ -113,8 +132,12 @@ pub(crate) async fn run_contrast(
     // An old querier may also have joined for the second pass.
     let is_miscounted = has_old_querier() && !beyond_ascii.is_empty();
     found.exact.retain(|value| !is_miscounted || is_telling(&value.field, &beyond_ascii));
-    let mut result =
-        engine.dispatcher.work(move || Ok(Contrast { services, is_sampled, ..report(&query, found, limit) })).await?;
+    let mut text = TextValues::default();
+    if has_text {
+        text = text::add_values(engine, request, &sets, baseline.includes_selection(), &mut found).await?;
+    }
+    let reporting = move || Ok(Contrast { services, is_sampled, is_deep, ..report(&query, found, &text, limit) });
+    let mut result = engine.dispatcher.work(reporting).await?;
     result.warnings.extend(is_miscounted.then(|| OLD_QUERIER.to_owned()));
     result.warnings.extend(is_sampled.then(|| SAMPLED.to_owned()));
     Ok(result)
@@ -125,7 +148,7 @@ async fn line_sets(
     engine: &Engine,
     request: &RequestContext,
     query: &LogExpr,
-    range: TimeRange,
+    (range, is_deep): (TimeRange, bool),
     baseline: &Baseline,
     condition: Option<LogExpr>,
 ) -> Result<Vec<LineSet>, QueryError> {
@@ -137,13 +160,13 @@ async fn line_sets(
     check_size(&engine.dispatcher, request, selections).await?;
     let mut sets = Vec::new();
     for range in ranges {
-        sets.push(LineSet { log: with_inner_values(engine, request, query.clone(), range).await?, range });
+        sets.push(LineSet { log: with_inner_values(engine, request, query.clone(), range).await?, range, is_deep });
     }
     if let Some(condition) = condition {
         let filters = with_inner_values(engine, request, condition, range).await?.stages;
         // The baseline gets the stage too, so that both sides count the same labels.
         sets[0].log.stages.extend(binding_for(&filters));
-        sets.insert(0, LineSet { log: filtered(sets[0].log.clone(), filters)?, range });
+        sets.insert(0, LineSet { log: filtered(sets[0].log.clone(), filters)?, range, is_deep });
     }
     Ok(sets)
 }
@@ -192,12 +215,32 @@ fn filtered(mut log: LogExpr, filters: Vec<Stage>) -> Result<LogExpr, QueryError
 }
 
 /// Judges the exact counts.
-fn report(query: &LogExpr, found: Candidates, limit: usize) -> Contrast {
+fn report(query: &LogExpr, found: Candidates, text: &TextValues, limit: usize) -> Contrast {
     let mut result = Contrast { totals: found.totals, fields: found.fields.len(), ..Contrast::default() };
-    for value in found.ranked(limit) {
+    let finding = |mut value: ValueLines| {
+        if let Some(filter) = text.filters.get(&(value.field.clone(), value.value.clone())) {
+            return Finding {
+                kind: if value.field == LINE { "pattern" } else { "header" },
+                value,
+                filter: filter.clone(),
+            };
+        }
         let filter = filter_of(query, &value, found.parsers(&value.field));
-        result.values.push((value, filter));
-    }
+        let derived = Derived::of(&value.value);
+        let kind = match derived {
+            Some(Derived::Template(_)) => "template",
+            Some(Derived::Range(_)) => "range",
+            None if found.is_array(&value.field) => "element",
+            None => "value",
+        };
+        if let Some(text) = derived.map(|derived| derived.text()) {
+            value.value = text;
+        }
+        Finding { value, kind, filter }
+    };
+    result.rows = found.rows(limit).into_iter().map(|row| row.into_iter().map(finding).collect()).collect();
+    result.warnings.extend(found.lacks_derived.then(|| NOT_DERIVED.to_owned()));
+    result.warnings.extend(text.is_partial.then(|| MANY_MESSAGES.to_owned()));
     result.skipped = found.skipped.into_iter().collect();
     if found.lacks_fields || !result.skipped.is_empty() {
         result.warnings.push("some values were too many or too long to compare, so more may differ".to_owned());
@@ -250,6 +293,20 @@ fn add_searched_fields(term: &SearchTerm, fields: &mut Vec<String>) {
 
 /// Returns the stages that select the lines of `query` with a value, whose field needs these `parsers`.
 fn filter_of(query: &LogExpr, found: &ValueLines, parsers: u32) -> String {
+    // A label has only the first element of an array.
+    if parsers & ARRAY != 0 && !found.value.is_empty() {
+        let value = found.value.replace('\\', r"\\").replace('"', "\\\"");
+        return format!("| search {}", quote(&format!("{}:=\"{value}\"", found.field)));
+    }
+    let derived = Derived::of(&found.value);
+    let test = |label: &str| match &derived {
+        // A line with an error passes every comparison, and the last stage would then remove it.
+        Some(range @ Derived::Range(_)) if parsers != 0 || !query.only_selects() => {
+            format!("| drop __error__, __error_details__ {}", range.filter(label))
+        }
+        Some(derived) => derived.filter(label),
+        None => format!("| {label}={}", quote(&found.value)),
+    };
     let stages = [Stage::Json(Vec::new()), LOGFMT, Stage::ALL_FIELDS].into_iter().zip(0..);
     let mut needed: Vec<Stage> = stages.filter(|(_, bit)| parsers >> bit & 1 == 1).map(|(stage, _)| stage).collect();
     if needed.contains(&Stage::ALL_FIELDS) {
@@ -260,9 +317,9 @@ fn filter_of(query: &LogExpr, found: &ValueLines, parsers: u32) -> String {
     needed.retain(|stage| !present.contains(stage));
     let (label, renaming) = skald_logql::nameable(&found.field);
     if let Some(binding @ Stage::Fields(_)) = &renaming {
-        return format!("{binding} | {label}={}", quote(&found.value));
+        return format!("{binding} {}", test(&label));
     }
     // Users see this text, and the template has no backquote or escape.
     let stages: String = needed.iter().chain(&renaming).map(|stage| format!("{stage} ").replace('"', "`")).collect();
-    format!("{stages}| {label}={}", quote(&found.value))
+    stages + &test(&label)
 }

@@ -21,6 +21,7 @@ use crate::{
 };
 use sample::take_sample;
 use surveyed::find_by_surveys;
+pub(super) use surveyed::leading_patterns;
 
 /// Minimum step, since times in the response are whole seconds.
 const SECOND_NS: i64 = 1_000_000_000;

@@ -180,6 +180,9 @@ async fn encode_list(
 pub(crate) fn format_query(params: &Params) -> (u16, Vec<u8>) {
     match skald_logql::parse(params.get("query")) {
         Ok(expr) => (200, response::format_query_body("success", "data", &skald_logql::pretty(&expr))),
-        Err(error) => (400, response::format_query_body("invalid-query", "error", &error.with_hint(params.get("query")).to_string())),
+        Err(error) => (
+            400,
+            response::format_query_body("invalid-query", "error", &error.with_hint(params.get("query")).to_string()),
+        ),
     }
 }

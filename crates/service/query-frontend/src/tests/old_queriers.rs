@@ -43,7 +43,7 @@ async fn a_contrast_leaves_out_the_fields_that_queriers_name_differently() {
         let (name, lines) = if query.contains("|=") { ("größe", 100) } else { ("gr__e", 1000) };
         let count = |text: &str| pb::TextCount { text: text.into(), lines, missed: 0 };
         let field =
-            pb::FieldCounts { present: Some(count(name)), parsers: 1, values: vec![count("9")], unlisted_max: 0 };
+            pb::FieldCounts { present: Some(count(name)), parsers: 1, values: vec![count("9")], ..Default::default() };
         let values = pb::ValueCounts { lines, fields: vec![field], ..Default::default() };
         Ok(Outcome::Survey(pb::SurveyOutcome { values: vec![values], ..Default::default() }))
     });

@@ -66,9 +66,10 @@ fn count_values(task: &pb::SurveyTask, only: &[pb::FieldValue], stride: usize) -
         parsers: field.parsers,
         values: field.values.iter().map(|(value, count)| sent(value, *count)).collect(),
         unlisted_max: 0,
+        ..Default::default()
     });
     let (lines, seen_values) = (counter.counts.lines, counter.counts.seen_values);
-    pb::ValueCounts { lines, seen_values, unlisted_max: 0, fields: fields.collect() }
+    pb::ValueCounts { lines, seen_values, fields: fields.collect(), ..Default::default() }
 }
 
 /// Queriers whose lines count as `line_bytes` each. Those of release 1.1.0 take no `samples`.

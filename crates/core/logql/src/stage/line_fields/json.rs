@@ -19,7 +19,7 @@ pub const WRAPPER_KEY: &str = "log";
 /// Visits the fields of the value that begins `json`, which `parser` also reads. Returns the line that it wraps.
 pub fn fields(json: &[u8], parser: Option<FieldParser>, visit: &mut Visit<'_>) -> Option<Vec<u8>> {
     let scanner = Scanner { bytes: json, at: 0 };
-    let mut reader = Reader { scanner, name: String::new(), parser, visit, wrapped: None };
+    let mut reader = Reader { scanner, name: String::new(), parser, is_element: false, visit, wrapped: None };
     _ = reader.value(0, false);
     reader.wrapped
 }
@@ -30,6 +30,7 @@ struct Reader<'a, 'v> {
     name: String,
     /// The parser that sees the current value.
     parser: Option<FieldParser>,
+    is_element: bool,
     visit: &'a mut Visit<'v>,
     wrapped: Option<Vec<u8>>,
 }
@@ -40,9 +41,9 @@ impl<'a> Reader<'a, '_> {
             _ if depth > DEPTH_MAX => return None,
             b'{' => self.items(b'}', |json| json.member(depth))?,
             b'[' => {
-                let outer = self.parser.take();
+                let outer = (self.parser.take(), std::mem::replace(&mut self.is_element, true));
                 self.items(b']', |json| json.value(depth + 1, false))?;
-                self.parser = outer;
+                (self.parser, self.is_element) = outer;
             }
             b'"' => {
                 let value = self.string()?;
@@ -106,7 +107,13 @@ impl<'a> Reader<'a, '_> {
         // A long key above many short values is more work than the length of the line.
         skald_job::spend(self.name.len());
         if !self.name.is_empty() {
-            (self.visit)(Field { name: &self.name, value, parser: self.parser, is_uncolored: false });
+            (self.visit)(Field {
+                name: &self.name,
+                value,
+                parser: self.parser,
+                is_element: self.is_element,
+                is_uncolored: false,
+            });
         }
     }
 

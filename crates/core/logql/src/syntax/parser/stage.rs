@@ -2,10 +2,7 @@
 
 use super::{Kind, ParseError, Parsed, Parser, pipeline::Stages};
 use crate::syntax::{
-    ast::{
-        Extraction, LabelFormat, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, NameOrMatcher, Search,
-        Stage,
-    },
+    ast::{Extraction, LabelFormat, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, NameOrMatcher, Stage},
     separator::without_separators,
 };
 

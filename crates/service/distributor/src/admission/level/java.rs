@@ -46,11 +46,16 @@ fn name_before(text: &[u8], end: u8) -> Option<&[u8]> {
 fn translated(name: &[u8]) -> Option<&'static str> {
     Some(match str::from_utf8(name).ok()? {
         "SCHWERWIEGEND" | "GRAVE" | "重大" | "심각" | "ALLVARLIG" | "严重" | "嚴重" => "error",
-        "WARNUNG" | "ADVERTENCIA" | "AVERTISSEMENT" | "AVVERTENZA" | "警告" | "경고" | "ADVERTÊNCIA" | "VARNING" => "warn",
-        "INFORMATION" | "INFORMACIÓN" | "INFOS" | "INFORMAZIONI" | "情報" | "정보" | "INFORMAÇÕES" | "信息" | "資訊" => "info",
+        "WARNUNG" | "ADVERTENCIA" | "AVERTISSEMENT" | "AVVERTENZA" | "警告" | "경고" | "ADVERTÊNCIA" | "VARNING" => {
+            "warn"
+        }
+        "INFORMATION" | "INFORMACIÓN" | "INFOS" | "INFORMAZIONI" | "情報" | "정보" | "INFORMAÇÕES" | "信息"
+        | "資訊" => "info",
         "FEIN" | "DETALLADO" | "PRÉCIS" | "BUONO" | "普通" | "미세" | "DETALHADO" | "详细" | "詳細" => "debug",
-        "FEINER" | "MUY DETALLADO" | "PLUS PRÉCIS" | "MIGLIORE" | "보다 미세" | "MAIS DETALHADO" | "FINARE" | "较详细" | "較詳細" => "trace",
-        "AM FEINSTEN" | "MÁS DETALLADO" | "LE PLUS PRÉCIS" | "OTTIMALE" | "最も詳細" | "가장 미세" | "O MAIS DETALHADO" | "FINASTE" | "非常详细" | "最詳細" => "trace",
+        "FEINER" | "MUY DETALLADO" | "PLUS PRÉCIS" | "MIGLIORE" | "보다 미세" | "MAIS DETALHADO" | "FINARE"
+        | "较详细" | "較詳細" => "trace",
+        "AM FEINSTEN" | "MÁS DETALLADO" | "LE PLUS PRÉCIS" | "OTTIMALE" | "最も詳細" | "가장 미세"
+        | "O MAIS DETALHADO" | "FINASTE" | "非常详细" | "最詳細" => "trace",
         _ => return None,
     })
 }

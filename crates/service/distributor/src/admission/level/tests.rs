@@ -48,7 +48,10 @@ fn dialects() {
         // Java's translations
         ("1월 04, 2027 3:00:00 오후 org.example.Shop pay\n심각: no info", "error"),
         ("janv. 04, 2027 3:00:00 PM org.example.Shop pay\r\nAVERTISSEMENT: x", "warn"),
-        ("Jan 04, 2027 3:00:00 PM org.springframework.boot.diagnostics.analyzer.BeanNotOfRequiredTypeFailureAnalyzer$Inner describeFailure\nSEVERE: x", "error"),
+        (
+            "Jan 04, 2027 3:00:00 PM org.springframework.boot.diagnostics.analyzer.BeanNotOfRequiredTypeFailureAnalyzer$Inner describeFailure\nSEVERE: x",
+            "error",
+        ),
         ("2027-01-04 15:00:00 INFO the tool said\nGRAVE: x", "info"),
         ("2026-03-01T12:00:00.1Z stderr F 严重: x", "error"),
         ("04-1月-2027 15:00:00.123 情報 [main] org.apache.Catalina.start no error", "info"),

@@ -26,10 +26,13 @@ impl ValueSurvey {
         expr: &LogExpr,
         only: &[(String, String)],
         naming: Naming,
+        derives: bool,
         budget: &Budget,
     ) -> Result<Self, Failure> {
         budget.charge(contrast::BYTES_MAX)?;
-        Ok(Self { counter: ValueCounter::new(expr, only).named(naming), nested: None })
+        let mut counter = ValueCounter::new(expr, only).named(naming);
+        counter.counts.derives = derives;
+        Ok(Self { counter, nested: None })
     }
 }
 
@@ -89,9 +92,17 @@ impl Survey for ValueSurvey {
             parsers: field.parsers,
             values: field.values.iter().map(|(value, count)| sent(value, *count)).collect(),
             unlisted_max: field.unlisted_max,
+            buckets: field.buckets.keys().copied().collect(),
+            bucket_lines: field.buckets.values().copied().collect(),
         });
         let (lines, unlisted_max, seen_values) = (counts.lines, counts.unlisted_max, counts.seen_values);
-        let values = vec![pb::ValueCounts { lines, unlisted_max, seen_values, fields: fields.collect() }];
+        let values = vec![pb::ValueCounts {
+            lines,
+            unlisted_max,
+            seen_values,
+            fields: fields.collect(),
+            has_derived: counts.derives,
+        }];
         pb::SurveyOutcome { values, ..Default::default() }
     }
 }

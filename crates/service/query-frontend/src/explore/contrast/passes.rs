@@ -3,10 +3,12 @@
 //! The first counts all values. Of a side with too many lines it reads a sample, and its counts then only choose the
 //! candidates. The second counts some values exactly, in all lines.
 
+use std::collections::BTreeSet;
+
 use futures::future::{try_join, try_join_all};
 use skald_logql::{Expr, LogExpr};
-use skald_model::{SERVICE_NAME_LABEL, TimeRange};
-use skald_patterns::contrast::{Count, FieldCounts, Lines, ValueCounts, ValueLines};
+use skald_model::SERVICE_NAME_LABEL;
+use skald_patterns::contrast::{ALL_ELEMENTS, Count, FieldCounts, Lines, ValueCounts, ValueLines};
 use skald_wire::task::SampleRatio;
 
 use super::{
@@ -67,7 +69,7 @@ pub(super) async fn first_pass(
             Some(_) => services::of(query, &count_services(engine, request, &sets[0], &selected).await?),
             None => services::of(query, &selected),
         };
-        sets.push(lines_of_services(&engine.dispatcher, request, query, &services, sets[0].range).await?);
+        sets.push(lines_of_services(&engine.dispatcher, request, query, &services, &sets[0]).await?);
         others = count_others(engine, request, &sets, size, baseline).await?;
     }
     if others.needs_whole_selection {
@@ -90,9 +92,12 @@ pub(super) async fn second_pass(
     known: Option<ValueCounts>,
 ) -> Result<Lines, QueryError> {
     let unsure = std::mem::take(&mut found.unsure);
+    let arrays: BTreeSet<&String> = unsure.iter().map(|(field, _)| field).filter(|it| found.is_array(it)).collect();
+    let mut only = unsure.clone();
+    only.extend(arrays.into_iter().map(|field| (field.clone(), ALL_ELEMENTS.to_owned())));
     // An empty list would ask for all values.
-    let any = [(SERVICE_NAME_LABEL.to_owned(), String::new())];
-    let only = if unsure.is_empty() { &any[..] } else { &unsure };
+    only.extend(unsure.is_empty().then(|| (SERVICE_NAME_LABEL.to_owned(), String::new())));
+    let only = &only;
     let counting = async {
         match known {
             Some(counts) => Ok(counts),
@@ -103,6 +108,7 @@ pub(super) async fn second_pass(
     let others = Others { counts, overlap: baseline.includes_selection(), ..Others::default() };
     let again = merge_sides(dispatcher, selected, others, baseline).await?;
     found.add_parsers(&again);
+    found.lacks_derived |= again.all().any(|counts| counts.lacks_derived);
     for (field, value) in unsure {
         found.exact.push(ValueLines { lines: again.bounds(&field, &value)[0], field, value });
     }
@@ -129,7 +135,7 @@ async fn count_others(
             .dispatcher
             .work(move || Ok(if own.lines == 0 { Some(Vec::new()) } else { complement::of(&selected, &log) }));
         if let Some(queries) = complement.await? {
-            let sets: Vec<LineSet> = queries.into_iter().map(|log| LineSet { log, range: whole.range }).collect();
+            let sets: Vec<LineSet> = queries.into_iter().map(|log| LineSet { log, ..*whole }).collect();
             let counts = count_sets(&engine.dispatcher, request, &sets, own.sample(), &[]).await?;
             return Ok(Others { counts, overlap: false, is_sampled: true, ..Others::default() });
         }
@@ -170,7 +176,7 @@ async fn lines_of_services(
     request: &RequestContext,
     query: &LogExpr,
     services: &[String],
-    range: TimeRange,
+    &LineSet { range, is_deep, .. }: &LineSet,
 ) -> Result<LineSet, QueryError> {
     let (query, services, limits) = (query.clone(), services.to_vec(), request.limits.clone());
     let building = dispatcher.work(move || {
@@ -180,7 +186,7 @@ async fn lines_of_services(
     });
     let log = building.await?;
     check_size(dispatcher, request, vec![inspect::log_selection(&log, range.0.0, range.1.0)]).await?;
-    Ok(LineSet { log, range })
+    Ok(LineSet { log, range, is_deep })
 }
 
 async fn size_of_all(engine: &Engine, request: &RequestContext, sets: &[LineSet]) -> Result<Size, QueryError> {

@@ -43,6 +43,8 @@ pub(super) enum Order {
     Difference,
     /// Likely causes first, without mirrors.
     Causes,
+    /// Like `Causes`, with derived values and patterns, and with rows that several values share.
+    Deep,
 }
 
 /// Parameters of `contrast`, apart from its query. All ranges are whole milliseconds long, as those of LogQL are.
@@ -95,6 +97,12 @@ impl ContrastRequest {
             "" | "difference" => Order::Difference,
             "causes" => Order::Causes,
             _ => return Err(request::bad_parameter("order", "it is difference or causes")),
+        };
+        let order = match params.get("deep") {
+            "" | "false" => order,
+            "true" if baseline == Baseline::None => order,
+            "true" => Order::Deep,
+            _ => return Err(request::bad_parameter("deep", "it is true or false")),
         };
         let limit = request::positive(params, "limit", VALUES_DEFAULT)?.min(VALUES_MAX) as usize;
         Ok(Self { range: allowed((start_ns, end_ns))?, baseline, order, limit })

@@ -2,12 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skald_patterns::contrast::{self, Comparison, Count, LONG_VALUE, Lines, ValueCounts, ValueLines};
+use skald_logql::field_names;
+use skald_patterns::contrast::{self, ARRAY, Comparison, Count, Derived, LONG_VALUE, Lines, ValueCounts, ValueLines};
 
 use super::request::Order;
 
 /// Limit on the text of the values that are counted again.
 const RECOUNTED_BYTES_MAX: usize = 1 << 20;
+
+/// Limit on the values that a deep contrast arranges in rows.
+const ARRANGED_MAX: usize = 2000;
+
+/// Last words of the names of identifiers and counters, whose ranges mean nothing.
+const IDENTIFIERS: [&str; 6] = ["id", "pid", "tid", "seq", "sequence", "offset"];
 
 /// The counts of one pass.
 pub(super) struct Sides {
@@ -39,23 +46,41 @@ pub(super) struct Candidates {
     pub(super) skipped: BTreeSet<String>,
     /// True if a field that could differ is not even known by its name.
     pub(super) lacks_fields: bool,
+    /// True if a querier has not counted derived values.
+    pub(super) lacks_derived: bool,
     /// The number of values that were looked at.
-    compared: u64,
+    pub(super) compared: u64,
+    /// The fields that describe a failure, as far as the query and the counts show.
+    symptoms: BTreeSet<String>,
 }
 
 impl Candidates {
-    /// Returns the first `limit` of the exact values that a response would list.
-    pub(super) fn ranked(&self, limit: usize) -> Vec<ValueLines> {
+    /// Returns the first `limit` rows of the exact values that a response would list. Only a deep contrast shares rows.
+    pub(super) fn rows(&self, limit: usize) -> Vec<Vec<ValueLines>> {
+        if self.order != Order::Deep {
+            return self.listed(limit).into_iter().map(|found| vec![found]).collect();
+        }
+        contrast::rows(self.listed(ARRANGED_MAX), self.totals, limit, |field| self.symptoms.contains(field))
+    }
+
+    fn ranked(&self, limit: usize) -> Vec<ValueLines> {
+        self.rows(limit).into_iter().flatten().collect()
+    }
+
+    fn listed(&self, limit: usize) -> Vec<ValueLines> {
         let mut values = self.exact.clone();
+        values
+            .retain(|found| Derived::of(&found.value).is_none() || !self.lacks_derived && !self.is_array(&found.field));
         // Of the labels that say the same, the shortest value stays.
         values.sort_by(|a, b| (a.value.len(), &a.field, &a.value).cmp(&(b.value.len(), &b.field, &b.value)));
         let (totals, compared) = (self.totals, self.compared + self.fields.len() as u64);
         let is_label = |field: &str| self.parsers(field) == 0;
         let values = match (self.has_baseline, self.order) {
             (true, Order::Difference) => contrast::differing(values, totals, compared),
-            (true, Order::Causes) => {
+            (true, Order::Causes | Order::Deep) => {
                 let sides = Comparison { totals, compared, is_over_time: self.is_over_time };
-                contrast::causes_first(contrast::differing(values, totals, compared), sides, is_label)
+                let values = contrast::without_overlaps(contrast::differing(values, totals, compared), totals);
+                contrast::causes_first(values, sides, is_label)
             }
             (false, _) => contrast::frequent(values, totals),
         };
@@ -76,6 +101,10 @@ impl Candidates {
         for (name, field) in sides.all().flat_map(ValueCounts::fields) {
             self.fields.get_mut(name).into_iter().for_each(|parsers| *parsers |= field.parsers);
         }
+    }
+
+    pub(super) fn is_array(&self, field: &str) -> bool {
+        self.parsers(field) & ARRAY != 0
     }
 
     pub(super) fn parsers(&self, field: &str) -> u32 {
@@ -116,7 +145,8 @@ impl Sides {
             found.lacks_fields |= may_hide(counts.unlisted_max);
             for (name, field) in counts.fields().filter(|(name, _)| contrast::is_telling(name, tested)) {
                 *found.fields.entry(name.to_owned()).or_default() |= field.parsers;
-                let listed: u64 = field.values.values().map(|count| count.lines).sum();
+                let plain = field.values.iter().filter(|(value, _)| Derived::of(value).is_none());
+                let listed: u64 = plain.map(|(_, count)| count.lines).sum();
                 if may_hide(field.unlisted_max) && may_hide(field.present.most().saturating_sub(listed)) {
                     found.skipped.insert(name.to_owned());
                 }
@@ -125,6 +155,9 @@ impl Sides {
                 values.extend(frequent.chain([""]).map(|value| (name, value)));
             }
         }
+        let ranges = if order == Order::Deep { self.deepen(&mut found, tested) } else { Vec::new() };
+        values.extend(ranges.iter().map(|(field, range)| (&**field, &**range)));
+        let compared = found.compared;
         let most = |(field, value): (&str, &str)| ValueLines {
             field: field.to_owned(),
             value: value.to_owned(),
@@ -160,11 +193,46 @@ impl Sides {
         found
     }
 
+    /// Notes the symptoms among the fields of `found`. Returns the best range of each field that has numbers.
+    fn deepen(&self, found: &mut Candidates, tested: &[String]) -> Vec<(String, String)> {
+        found.lacks_derived = self.all().any(|counts| counts.lacks_derived);
+        let mut buckets = BTreeMap::<&str, BTreeMap<u32, [u64; 2]>>::new();
+        for (side, counts) in self.all().enumerate() {
+            for (name, field) in counts.fields().filter(|(name, _)| found.fields.contains_key(*name)) {
+                for (bucket, lines) in &field.buckets {
+                    buckets.entry(name).or_default().entry(*bucket).or_default()[side] = *lines;
+                }
+            }
+        }
+        for name in found.fields.keys() {
+            let (without, totals) = (self.bounds(name, "")[0], found.totals);
+            let (selected, baseline) =
+                (totals.selected.saturating_sub(without.selected), totals.baseline.saturating_sub(without.baseline));
+            // `rcode_name` restates a test of `rcode`.
+            let restates = |test: &String| {
+                name.strip_prefix(test).is_some_and(|rest| matches!(rest, "_name" | "_text" | "_class"))
+            };
+            if 20 * baseline <= selected.min(totals.baseline) || tested.iter().any(restates) {
+                found.symptoms.insert(name.clone());
+            }
+        }
+        buckets.retain(|name, _| field_names::words(name).last().is_none_or(|word| !IDENTIFIERS.contains(&&**word)));
+        let best = |(name, buckets): (&str, BTreeMap<u32, [u64; 2]>)| {
+            let buckets =
+                buckets.into_iter().map(|(bucket, [selected, others])| (bucket, self.lines(selected, others)));
+            let (range, tried) = contrast::best_range(&buckets.collect(), found.totals)?;
+            found.compared += tried;
+            Some((name.to_owned(), range))
+        };
+        buckets.into_iter().filter_map(best).collect()
+    }
+
     /// Like [`Sides::candidates`], for counts that are estimates. All candidates are unsure. Each field costs a column in
     /// all lines, so they come only from the fields of the leading values.
     pub(super) fn shortlist(&self, tested: &[String], order: Order, limit: usize) -> Candidates {
-        // That order prunes nothing.
-        let mut found = Candidates { order, ..self.candidates(tested, Order::Causes, limit) };
+        // These orders prune nothing.
+        let unpruned = if order == Order::Deep { order } else { Order::Causes };
+        let mut found = Candidates { order, ..self.candidates(tested, unpruned, limit) };
         for (field, value) in std::mem::take(&mut found.unsure) {
             found.exact.push(ValueLines { lines: self.bounds(&field, &value)[0], field, value });
         }

@@ -70,7 +70,8 @@ pub(super) async fn find_by_surveys(
         let lines = RangeRequest { limit: NEWEST, interval_ns: 0, direction: Direction::Backward, ..range.clone() };
         newest = run_log_query(&engine.dispatcher, request, &lines, expr).await?.0;
     }
-    let patterns = engine.dispatcher.work_cancellable(move |time_slice| find(&outcomes, &newest, time_slice)).await?;
+    let patterns =
+        engine.dispatcher.work_cancellable(move |time_slice| find(&outcomes, &newest, EXAMPLES, time_slice)).await?;
     request.release_since(before, 0)?;
     if patterns.is_empty() {
         return Ok(Some(Patterns::new(Vec::new(), is_sampled.then(|| SCALED.to_owned()))));
@@ -82,13 +83,33 @@ pub(super) async fn find_by_surveys(
     engine.dispatcher.work(move || Ok(Some(add_up(patterns, &outcomes, step_ns, sample.is_some() && is_sampled)))).await
 }
 
+/// Returns the patterns of about `examples` lines of a query, the most frequent first.
+pub(crate) async fn leading_patterns(
+    engine: &Engine,
+    request: &RequestContext,
+    range: &RangeRequest,
+    expr: &LogExpr,
+    examples: usize,
+) -> Result<Vec<String>, QueryError> {
+    let sample = matching_size(engine, request, &[(expr, range.times())]).await?.sample();
+    let mut parts = survey::parts(range);
+    // A sample of pages may miss the few matches of a selective filter.
+    parts.iter_mut().filter(|_| !expr.stages.is_empty()).for_each(|(_, bytes_max)| *bytes_max = TASK_BYTES_MAX);
+    let kind = SurveyKind::Examples { limit: examples as u32 };
+    let outcomes = run_surveys(&engine.dispatcher, request, &range.query, &parts, sample, kind).await?;
+    let patterns =
+        engine.dispatcher.work_cancellable(move |time_slice| find(&outcomes, &[], examples, time_slice)).await?;
+    Ok(patterns.into_iter().map(|(text, _)| text).collect())
+}
+
 /// Derives the patterns and returns the text and level of each.
 fn find(
     outcomes: &[pb::SurveyOutcome],
     newest: &[LogEntries],
+    examples_max: usize,
     time_slice: &TimeSlice,
 ) -> Result<Vec<(String, String)>, QueryError> {
-    let mut examples = Examples::new(EXAMPLES);
+    let mut examples = Examples::new(examples_max);
     for outcome in outcomes {
         time_slice.check()?;
         for sent in &outcome.examples {
