@@ -1,4 +1,4 @@
-# A tag such as v1.2.3 makes a release. The logic is in deploy/release/; see "Release job" in docs/install.md.
+# A tag such as v1.2.3 makes a release. The logic is in deploy/release/; see "Release job" in CONTRIBUTING.md.
 name: release
 
 on:

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks under emulation that `skald` for ARM64 and for x86-64 read each other's data, and the stored samples alike.
 # PROGRAMS is a folder with `skald` and `skaldctl` for x86-64. Without ARM64_SKALD, the script builds one. See
-# docs/install.md.
+# CONTRIBUTING.md.
 set -euo pipefail
 
 programs=$(realpath "${1:?usage: emulate-arm64.sh PROGRAMS [ARM64_SKALD]}")

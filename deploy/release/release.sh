@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The release job: packages the programs in PROGRAMS (default: target/release) into target/packages, and tests each
-# package. Needs root. See docs/install.md.
+# package. Needs root. See CONTRIBUTING.md.
 set -euo pipefail
 umask 022
 

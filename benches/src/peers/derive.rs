@@ -40,7 +40,7 @@ pub(super) fn queries(logs: &[Log]) -> String {
     file
 }
 
-/// Returns what the search page would send for all `logs`, and for each kind.
+/// Returns what the web UI would send for all `logs`, and for each kind.
 pub(super) fn actions(logs: &[Log]) -> Vec<Action> {
     let all = Scope::all(logs);
     let mut actions = page::of_all(&all);

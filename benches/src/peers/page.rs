@@ -31,8 +31,8 @@ pub(super) async fn measure(
     range: &Range<i64>,
     repetition: Repetition,
 ) -> Result<String> {
-    eprintln!("sending the requests of the search page");
-    let mut table = table::head("The search page", &["CPU-ms", "a chart of LogQL", "ratio"]);
+    eprintln!("sending the requests of the web UI");
+    let mut table = table::head("The web UI", &["CPU-ms", "a chart of LogQL", "ratio"]);
     for Action { title, request, logql } in actions {
         let requests = [path(request, range), chart(logql, range)];
         // This also warms the caches.

@@ -34,7 +34,8 @@ config:
     reject_old_samples_max_age: 1w
 
 # Every component is pinned to availability zones. This reduces cross-zone traffic, and lets skald_cross_zone_bytes_total
-# measure it; see docs/zones.md. Replica counts are rounded up, so that each of a component's zones has the same number.
+# measure it; see docs/high-availability.md. Replica counts are rounded up, so that each of a component's zones has the
+# same number.
 components:
   ingester:
     # Each replica of a line goes to a different availability zone. Enter the zones of your region.
@@ -58,7 +59,7 @@ components:
   compactor: {zones: *pair}
   ruler: {zones: *pair, resources: {requests: {cpu: 25m}}}
 
-# "Where the sizes come from" in docs/production-s3.md explains the resource requests. A tenant's rate limit is at least
+# docs/decisions/sizes.md explains the resource requests. A tenant's rate limit is at least
 # four times the size's mean rate.
 sizes:
   small:

@@ -308,7 +308,7 @@ fn the_gateway_grows_with_the_size() -> Result<()> {
     Ok(())
 }
 
-/// Load balancers that probe `/` keep sending pushes while the search page is unavailable.
+/// Load balancers that probe `/` keep sending pushes while the web UI is unavailable.
 #[tokio::test]
 async fn the_gateway_is_up_without_its_page() -> Result<()> {
     // Nothing listens on this port.
@@ -413,7 +413,7 @@ pub(crate) async fn users_are_tenants(cluster: &Cluster) -> Result<()> {
     let gateway = Gateway::start(cluster, &["--set", "gateway.basicAuthSecret=users"]).await?;
     let url = format!("{}/loki/api/v1/label/app/values", gateway.url);
     ensure!(get(url.clone()).await?.0 == 401, "nobody must log in");
-    // The search page contains no data. The browser prompts for credentials when the page requests lines.
+    // The web UI contains no data. The browser prompts for credentials when the page requests lines.
     let (status, page) = get(format!("{}/", gateway.url)).await?;
     ensure!(status == 200 && page.contains("<title>Skald</title>"), "no search page: {status} {page}");
     let request = Access::default().http()?.build()?.get(url).header("x-scope-orgid", "another");

@@ -80,7 +80,7 @@ pub(crate) async fn examples_are_answered(cluster: &Cluster) -> Result<()> {
     routes(&root().join("crates"), &mut routed)?;
     ensure!(routed.len() > 30, "the routes were not found");
     for route in routed {
-        // The search page and its parts are for browsers.
+        // The web UI and its parts are for browsers.
         let is_page = route == "/" || route.starts_with("/assets/");
         ensure!(is_page || known.contains_key(&route), "{route} is missing in openapi.yaml");
     }

@@ -61,7 +61,7 @@ async fn from_the_example_to_its_cause_and_to_an_alert_with_its_lines() -> Resul
     let server = Skald::start(&[&receivers[0], &receivers[1], "-ruler.evaluation_interval=1s"]).await?;
     let browser = open_example(&server, 1440).await?;
 
-    browser.click("#compare", "Compare").await?;
+    browser.click("#compare", "Contrast").await?;
     browser.shows("#contrast p", "300 lines here, 1\u{202f}987 other lines of checkout").await?;
     let rows = browser.value(ROWS).await?;
     ensure!(rows == json!(["version=2.4.1", "detected_level=error", "msg=payment failed"]), "{rows}");
@@ -118,7 +118,7 @@ async fn a_search_for_whole_services_is_compared_with_the_time_before() -> Resul
     }
     let browser = Browser::start(1440, 900).await?;
     browser.open(&format!("{}/?query={{service_name=~`.%2B`}}", server.url())).await?;
-    browser.click("#compare", "Compare").await?;
+    browser.click("#compare", "Contrast").await?;
     browser.shows("#contrast [aria-pressed=true]", "The time before").await?;
     browser.shows("#contrast tbody tr:first-child", "45%").await?;
     let rows = browser.value(ROWS).await?;
@@ -133,7 +133,9 @@ async fn a_search_for_whole_services_is_compared_with_the_time_before() -> Resul
 async fn the_start_page_shows_errors_and_the_alert_of_a_metric() -> Result<()> {
     let server = Skald::start(&["-ruler.evaluation_interval=1s"]).await?;
     server.push(&[("app", "quiet")], &[(60_000, "level=info a long line that makes this the largest service")]).await?;
-    server.push(&[("app", "a.b")], &[(5_000_000, "level=error"), (61_000, "level=fatal"), (60_000, "level=crit")]).await?;
+    server
+        .push(&[("app", "a.b")], &[(5_000_000, "level=error"), (61_000, "level=fatal"), (60_000, "level=crit")])
+        .await?;
     server.push(&[("app", "cart")], &[(60_000, "level=error took=7")]).await?;
     let browser = Browser::start(1440, 900).await?;
     browser.open(&server.url()).await?;
@@ -158,13 +160,19 @@ async fn the_start_page_shows_errors_and_the_alert_of_a_metric() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_number_beside_a_value_is_that_of_its_lines() -> Result<()> {
     let server = Skald::start(&[]).await?;
-    let lines = [(3000, r#"{"tags":["eu","vip","vip"],"os":"iOS"}"#), (2000, r#"{"tags":["vip"],"os":"ios"}"#), (1000, r#"{"tags":["eu"]}"#)];
+    let lines = [
+        (3000, r#"{"tags":["eu","vip","vip"],"os":"iOS"}"#),
+        (2000, r#"{"tags":["vip"],"os":"ios"}"#),
+        (1000, r#"{"tags":["eu"]}"#),
+    ];
     server.push(&[("app", "shop")], &lines).await?;
     let browser = Browser::start(1440, 900).await?;
     for (query, name, value) in [("{app=`shop`}", "tags", "vip"), ("tags:*", "tags", "vip"), ("tags:*", "os", "i")] {
         browser.open(&format!("{}/?query={query}", server.url())).await?;
         browser.until(&format!("document.querySelector('#fields summary[title={name}]')")).await?;
-        browser.run(&format!("document.querySelector('#fields summary[title={name}]').parentElement.open = true")).await?;
+        browser
+            .run(&format!("document.querySelector('#fields summary[title={name}]').parentElement.open = true"))
+            .await?;
         let button = format!("#fields button[title^='Filter for {name} {value}']");
         browser.shows(&format!("{button} small"), "2").await?;
         browser.click(&button, "").await?;

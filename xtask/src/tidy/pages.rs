@@ -78,6 +78,21 @@ fn links_lead_somewhere() {
     assert!(broken.is_empty(), "{broken:#?}");
 }
 
+/// Alerts, errors and the chart's notes send users to pages, and comments send maintainers there.
+#[test]
+fn pages_that_other_files_name_exist() {
+    let search = ["-rIoE", r"\bdocs/[a-z0-9/-]+\.md(#[a-z0-9-]+)?", "deploy", "config", "crates"];
+    let found = std::process::Command::new("grep").args(search).current_dir(root()).output().unwrap();
+    let found = String::from_utf8(found.stdout).unwrap();
+    let is_broken = |line: &&str| {
+        let link = line.rsplit_once(':').unwrap().1;
+        let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+        !root().join(file).exists() || !(anchor.is_empty() || anchors(&read(file)).contains(&anchor.to_owned()))
+    };
+    assert!(found.contains("docs/runbooks.md"));
+    assert_eq!(found.lines().filter(is_broken).collect::<Vec<_>>(), [""; 0]);
+}
+
 #[test]
 fn reads_pages() {
     let page = "# A\n```sh\ncargo x -p y\n```\n```yaml\na: b\n```\n[l](docs/) [m](http://a/) [n](#a)\n";

@@ -1,4 +1,4 @@
-//! The requests of the search page.
+//! The requests of the web UI.
 
 use super::{
     fields::{self, Format},

@@ -1,4 +1,4 @@
-//! Notices: findings of the start that would otherwise surprise. They go to the log, and the search page shows them.
+//! Notices: findings of the start that would otherwise surprise. They go to the log, and the web UI shows them.
 
 mod loki;
 mod notice;

@@ -1,4 +1,4 @@
-//! Web pages: the search page on query frontends, and status pages on every process. A status page shows the view of
+//! Web pages: the web UI on query frontends, and status pages on every process. A status page shows the view of
 //! the process that serves it.
 
 mod example;
@@ -36,7 +36,7 @@ const PAGES: [(&str, &str); 6] = [
     ("/ruler/ring", RULER_RING),
 ];
 
-/// Adds the search page, the ring pages, `/memberlist` and `/tenants`.
+/// Adds the web UI, the ring pages, `/memberlist` and `/tenants`.
 pub(crate) fn add(process: &mut Process) {
     // With a prefix the page has two addresses, with and without a trailing slash.
     let root = match process.shared.config.server.http_path_prefix.as_str() {

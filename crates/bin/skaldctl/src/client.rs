@@ -278,7 +278,7 @@ impl Client {
         Ok(WebSocket::from_raw_socket(upgraded, Role::Client, None).await)
     }
 
-    /// The address of the search page, without any login.
+    /// The address of the web UI, without any login.
     pub(crate) fn page_url(&self) -> Url {
         let mut url = self.base.clone();
         // These fail only for an address without a host.

@@ -130,7 +130,7 @@ pub const ROUTES: &[(&str, Requirement)] = &[
 ];
 
 impl Requirement {
-    /// Returns the requirement of `route`. `/` is the search page if `has_page`, and the list of status pages
+    /// Returns the requirement of `route`. `/` is the web UI if `has_page`, and the list of status pages
     /// otherwise.
     pub fn of(route: &str, has_page: bool) -> Option<Self> {
         match route {

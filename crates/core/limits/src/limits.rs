@@ -179,13 +179,17 @@ pub struct Limits {
     /// `compactor.retention_enabled`. `0s` keeps lines forever. A period below a day gets a warning, and removes lines
     /// only [after 24 hours of running](retention-and-deletes.md#a-period-below-a-day).
     pub retention_period: Period,
-    /// Default none. These rules give some streams a period other than `retention_period`.
+    /// Default none. These rules give some streams a period other than `retention_period`. A rule may name a
+    /// [demoted label](ingestion.md#demoted-labels). Each line is then still removed after its own period, but
+    /// `skaldctl retention preview` counts it only after the longest.
     pub retention_stream: Vec<StreamRetention>,
     /// Default `0`. When the tenant's stored, compressed lines exceed this size, the oldest are hidden and removed. This
     /// needs `compactor.retention_enabled`. `0` sets no limit.
     pub retention_size: ByteSize,
     /// Default `filter-and-delete`. A delete request hides its lines and later removes them (`filter-and-delete`), only
-    /// hides them (`filter-only`), or is rejected (`disabled`).
+    /// hides them (`filter-only`), or is rejected (`disabled`). A request may name demoted labels. A stream whose lines
+    /// are all deleted leaves the label and series APIs at once. If the request has filters, and more than 128 MiB of
+    /// lines must be read to find that out, the stream stays listed until the compactor has removed its lines.
     pub deletion_mode: DeletionMode,
 
     // --- size of queries

@@ -42,7 +42,7 @@ pub(crate) fn webhook_hint(ruler: &RulerConfig) -> Option<Problem> {
 
 /// The warning about an `external_url` that is not used. An error would stop all roles, since they share the file.
 pub(crate) fn link_hint(ruler: &RulerConfig) -> Option<Problem> {
-    let text = "ruler.external_url is no URL such as https://grafana.example.com, so alerts link to the search page";
+    let text = "ruler.external_url is no URL such as https://grafana.example.com, so alerts link to the web UI";
     (!ruler.external_url.is_empty() && ruler.grafana_url().is_none()).then(|| Problem::new("", text))
 }
 

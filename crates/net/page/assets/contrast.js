@@ -114,7 +114,7 @@ export class Contrast {
       { class: 'head' },
       el('h2', null, 'What sets these lines apart?'),
       el('div', { class: 'choice', role: 'group', 'aria-label': 'Compare with' }, ...choices),
-      el('button', { class: 'close', 'aria-label': 'Close the comparison', onclick: () => this.toggle() }, '×'),
+      el('button', { class: 'close', 'aria-label': 'Close the contrast', onclick: () => this.toggle() }, '×'),
     );
   }
 }

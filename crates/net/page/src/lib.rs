@@ -1,4 +1,4 @@
-//! The log search page: static files that call Loki's query API from the browser.
+//! The web UI: static files that call Loki's query API from the browser.
 //!
 //! The page is in `assets/`, with one ES module per job and types in JSDoc comments. Start reading at `assets/main.js`.
 //! The Rust code knows nothing about queries: `files` embeds the assets and `serve` serves them.

@@ -57,7 +57,7 @@ pub(crate) struct Guard {
     pub(crate) tenants: Arc<TenantPolicy>,
     /// `server.http_path_prefix`
     pub(crate) prefix: Arc<str>,
-    /// True when `/` is the search page.
+    /// True when `/` is the web UI.
     pub(crate) has_page: bool,
     /// `None` without an identity provider.
     pub(crate) resource: Option<Arc<Resource>>,

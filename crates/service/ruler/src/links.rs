@@ -1,4 +1,4 @@
-//! Links from an alert to its query or its lines, on the search page or in Grafana.
+//! Links from an alert to its query or its lines, on the web UI or in Grafana.
 //!
 //! A rule asks for a link to its lines with the annotation `__link__: lines`. Each evaluation replaces that value with the
 //! query and the times of the lines, so they stay with the alert through checkpoints and until it is resolved. Receivers
@@ -12,12 +12,12 @@ use skald_rules::{AlertSample, LineQuery, Notification, Rule};
 
 const LINK_ANNOTATION: &str = "__link__";
 
-/// The stage by which the search page counts lines despite errors. It selects no lines, and would only clutter the link.
+/// The stage by which the web UI counts lines despite errors. It selects no lines, and would only clutter the link.
 const DROP_ERRORS: &str = " | drop __error__,__error_details__";
 
 const MILLISECOND_NS: i64 = 1_000_000;
 
-/// Time before an alert's start that the search page shows.
+/// Time before an alert's start that the web UI shows.
 const LEAD_MS: i64 = 3_600_000;
 
 /// Longest time that it shows, so that the link of an old alert stays a cheap query.
@@ -31,7 +31,7 @@ pub(crate) enum Links {
 }
 
 impl Links {
-    /// `frontend_url` also serves the search page.
+    /// `frontend_url` also serves the web UI.
     pub(crate) fn new(config: &RulerConfig, frontend_url: &str, has_tenants: bool) -> Self {
         let trimmed = |url: &str| url.trim_end_matches('/').to_owned();
         if let Some(url) = config.grafana_url() {
@@ -96,7 +96,7 @@ pub(crate) fn links_to_lines(rule: &Rule) -> bool {
     rule.annotations.get(LINK_ANNOTATION).is_some_and(|value| value == "lines")
 }
 
-/// Records the place of an alert's `lines`, as the parameters of the search page.
+/// Records the place of an alert's `lines`, as the parameters of the web UI.
 pub(crate) fn record_place(alert: &mut AlertSample, lines: &LineQuery) {
     let query = lines.text.strip_suffix(DROP_ERRORS).unwrap_or(&lines.text);
     // Links have milliseconds. Rounding up keeps out a line at the very start of the window, which the rule does not count.

@@ -25,7 +25,7 @@ pub(crate) struct SavedSearch {
     pub(crate) range: Option<SavedRange>,
 }
 
-/// A time range as the search page writes it: each end is milliseconds since the epoch, or relative, such as `now-7d/d`.
+/// A time range as the web UI writes it: each end is milliseconds since the epoch, or relative, such as `now-7d/d`.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct SavedRange {
     pub(crate) from: String,

@@ -183,7 +183,7 @@ order, and has `role`, the value of -target. The other templates iterate over th
 {{- end }}
 {{- $places := include "skald.topologyZones" $component.zones | fromYamlArray }}
 {{- if and $places $ofIngesters (eq (len (concat $places $ofIngesters | uniq)) (add (len $places) (len $ofIngesters))) }}
-{{- fail (printf "%s.zones are in %s, but the ingesters are in %s: set the zones of every component, see docs/zones.md" $path (join ", " $places) (join ", " $ofIngesters)) }}
+{{- fail (printf "%s.zones are in %s, but the ingesters are in %s: set the zones of every component, see \"Zone-aware replication\" in docs/high-availability.md" $path (join ", " $places) (join ", " $ofIngesters)) }}
 {{- end }}
 {{- if $component.zones }}
 {{- $_ := set $component "replicas" (mul (len $component.zones) (div (add (int $component.replicas) (len $component.zones) -1) (len $component.zones))) }}

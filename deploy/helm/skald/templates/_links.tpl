@@ -1,5 +1,5 @@
 {{/*
-The public address of the search page, for the links in alerts. Empty if there is none, or `config` decides the links.
+The public address of the web UI, for the links in alerts. Empty if there is none, or `config` decides the links.
 */}}
 {{- define "skald.searchPageUrl" -}}
 {{- $ruler := (.Values.config | default dict).ruler | default dict -}}

@@ -32,7 +32,7 @@ spec:
       http:
         paths:
           {{- range $key, $c := $components }}
-          {{- /* Only the search page: the other pages expose the cluster's state. */}}
+          {{- /* Only the web UI: the other pages expose the cluster's state. */}}
           {{- $home := ternary (list "/") list (has "/" $c.pages) }}
           {{- range concat $home $c.paths }}
           - path: {{ . }}

@@ -51,7 +51,7 @@ async fn every_route_refuses_those_without_its_right() -> Result<()> {
         }
     }
     ensure!(checked > 90, "{checked} operations");
-    ensure!(skald.as_user("", "").get("/", &[]).await?.0 == 200, "the search page needs no login");
+    ensure!(skald.as_user("", "").get("/", &[]).await?.0 == 200, "the web UI needs no login");
     Ok(())
 }
 

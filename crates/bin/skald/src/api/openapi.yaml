@@ -45,7 +45,7 @@ components:
     direction: {name: direction, in: query, schema: {type: string, enum: [backward, forward], default: backward}, description: "Newest or oldest lines first."}
     explain: {name: explain, in: query, schema: {type: string, enum: ["true"]}, description: "Adds the query's execution details and cost, as text in `data.stats.explanation`."}
     noOptimizations: {name: X-Skald-No-Optimizations, in: header, schema: {type: boolean, default: false}, description: "A header. `true` runs the query without optimisations, to check its result. The response repeats the header."}
-    partialSuccess: {name: X-Skald-Partial-Success, in: header, schema: {type: boolean, default: false}, description: "A header. With `true`, lines that are rejected for their age or size are only counted and logged, and the push gets 204."}
+    partialSuccess: {name: X-Skald-Partial-Success, in: header, schema: {type: boolean, default: false}, description: "A header. With `true`, lines that are rejected for their age or size are only counted and logged, and the push gets 204. Invalid, missing or too many label names, timestamps that are not in nanoseconds, and unreadable entries still get 400, since a misconfigured agent would otherwise lose everything silently."}
     fields: {name: fields, in: query, schema: {type: string, enum: [all]}, description: "Adds the fields that only `| fields` finds, such as those of access logs. Names then keep their characters beyond ASCII."}
     lineFields: {name: fields, in: query, schema: {type: string, enum: [all]}, description: "Adds to the categorized labels of each line its `fields`, each as a name, a value and the stage that finds it."}
     regexp: {name: regexp, in: query, schema: {type: string}, description: "An additional line filter."}
@@ -110,7 +110,8 @@ paths:
       summary: Push lines
       description: >-
         Accepts JSON, or snappy-compressed protobuf as sent by Promtail and Alloy. `Content-Encoding` may be `gzip`,
-        `deflate`, `zstd` or `snappy`. Invalid lines are rejected individually, and the rest are stored.
+        `deflate`, `zstd`, `lz4` or `snappy`. Invalid lines are rejected individually, and the rest are stored.
+        Fluent Bit gets 400 in place of 260, 413 and 422, which it would retry indefinitely.
       x-roles: [distributor]
       parameters: [{$ref: "#/components/parameters/partialSuccess"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Push"}}, application/x-protobuf: {}}}
@@ -118,7 +119,7 @@ paths:
         "204": {description: "All lines are on the disks of a quorum of their ingesters."}
         "260": {description: "Blocked by `limits_config.block_ingestion_until`. Nothing is stored, and agents drop the lines."}
         "400": {description: "Some or all lines are rejected permanently. The message says how many and why."}
-        "413": {description: "The push exceeds `distributor.max_recv_msg_size` or the memory budget."}
+        "413": {description: "The push exceeds `distributor.max_recv_msg_size` or the memory budget, or its lines and their metadata exceed both 128 MiB and the tenant's burst."}
         "422": {description: "The body contains no streams."}
         "429": {description: "Rate limited. Retry after `Retry-After`."}
         "500": {description: "Too few ingesters responded. Retry."}
@@ -144,6 +145,7 @@ paths:
       description: >-
         Accepts `ExportLogsServiceRequest` as protobuf or JSON. `limits_config.otlp_config` selects the attributes that become labels.
         OpenTelemetry's gRPC service for logs is on this port, on the gRPC port and on `server.otlp_listen_port`.
+        Exporters do not retry after 500, so they get 503, or `UNAVAILABLE` over gRPC.
       x-roles: [distributor]
       requestBody: {required: true, content: {application/json: {}, application/x-protobuf: {}}}
       responses:
@@ -160,6 +162,10 @@ paths:
     post:
       tags: [Pushing lines]
       summary: Push JSON lines
+      description: >-
+        Shippers for VictoriaLogs may keep their parameters, such as `_msg_field`, `_time_field` and `_stream_fields`, or the headers
+        `VL-Msg-Field`, `VL-Time-Field`, `VL-Stream-Fields`, `VL-Ignore-Fields`, `VL-Extra-Fields`, `VL-Decolorize-Fields` and
+        `VL-Preserve-JSON-Keys`. `AccountID`, `ProjectID` and `VL-Debug` have no effect: the lines are stored, for the tenant of `X-Scope-OrgID`.
       x-roles: [distributor]
       parameters:
         - {name: message_field, in: query, schema: {type: string}, description: "Fields that may hold the line, separated by commas. By default `_msg`, `message`, `log` and `msg`."}

@@ -10,9 +10,57 @@ use skald_model::Labels;
 
 use crate::values;
 
+/// The end of `push --help-all` and of the manual page. `docs/files.md` refers to it for the edge cases.
+const PUSH_DETAILS: &str = "\
+Times without a zone are read in the local one, or in that of --timezone, such as Europe/Oslo. A column name such as \
+'timestamp [UTC]' overrides the option. In the hour that repeats when daylight saving time ends, lines keep their \
+order.
+
+Encodings: Detection begins at the first byte beyond ASCII. If an unclear encoding shows only after 8 MiB, the push \
+of that file stops there. In a single-byte code page, lines that are clearly UTF-8 stay as they are. --encoding \
+takes the names of the WHATWG Encoding Standard. Bytes that cannot be decoded become U+FFFD, with a warning. Runs of \
+zero bytes, as after copytruncate, are removed.
+
+Timestamps: Dates within messages are ignored. A plausible timestamp in another format is accepted at the start of a \
+line, since several programs may write to one file. A fraction and an offset may follow --time-format. A line \
+without a timestamp inherits the previous one, or is joined to the previous line with --multiline. With \
+--parse-time, a single stream is not sent if its first 100 lines have no timestamp.
+
+Incomplete dates: If the year is missing or the order of day and month is ambiguous, the first 8 MiB are examined. \
+The order must make all dates valid. If both do, an order is preferred if it puts no date in the future, yields the \
+file's own date, or makes the dates consecutive. A time without a date gets the date in the file's name, or else \
+that of its modification time. Since logrotate names a file after the day of its rotation, a name's date up to 32 \
+days after the modification time is ignored if the last line was written at that time. Inferred dates advance at \
+midnight and at New Year.
+
+Tables: Titles above the header stay text. Each row gets the field @timestamp, unless a standard field has its time. \
+With --labels, a file that is one JSON array is still split into records.
+
+Archives: A zip within an archive or a pipe may have up to 256 MiB. In hidden folders, only paths with the word log \
+or logs are read, such as .pm2/logs. A corrupt archive is sent up to the corruption. Files that are compressed \
+twice, V7 tars, and zstd with a window above 128 MiB are not unpacked. Unpack the last with 'zstd -d --long=31'.
+
+Skipped files: Pipes and devices in a folder are skipped. A file with an unclear encoding or date order is sent, \
+with a warning, only if you name it. The exit status is 1 if nothing is sent because an argument is binary or an \
+archive's members are hidden.
+
+Rotation: Each file is compared with its neighbours, even those that you do not push, so rotated files are read \
+twice. shop.log.1 and shop-2026-01-31.log join the stream of shop.log unless their times overlap. A short overlap \
+without identical lines does not count. shop-1.log, shop.1.log, shop.log.old and old/shop.log.1 join it only outside \
+archives, if shop.log exists and begins later, and if no times overlap.
+
+Unfinished lines: A last line without a line break waits for the next push while a process has the file open for \
+writing. Where that cannot be seen, as without /proc or for another user's file, it waits until the file has been \
+unchanged for a minute.
+
+Pipes: Input is read as UTF-8 unless you name an encoding, and its first timestamp sets the format. After Ctrl-C, \
+SIGTERM or SIGHUP, the command reads for up to one more second, sends what it has read, and ends by that signal. It \
+gives up after 8 seconds, or at a second signal.";
+
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Times without a zone are read in the local one, or in that of --timezone, such as Europe/Oslo."
+    after_help = "Times without a zone are read in the local one, or in that of --timezone, such as Europe/Oslo.",
+    after_long_help = PUSH_DETAILS
 )]
 pub(crate) struct PushArgs {
     /// Send files and stdin line by line as one stream, such as app=shop,env=prod. Folders and archives get these

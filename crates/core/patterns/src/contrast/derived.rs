@@ -175,6 +175,11 @@ impl<'k> Derived<'k> {
         }
     }
 
+    /// Returns whether it is a range without an upper limit.
+    pub(super) fn is_open_ended(&self) -> bool {
+        matches!(self, Self::Range(range) if limits(range).1.is_none())
+    }
+
     /// Returns it as users read it.
     pub fn text(&self) -> String {
         match self {

@@ -32,7 +32,7 @@ const OUTCOMES: [&str; 13] = [
     "stack",
 ];
 
-/// Last words of the names of a response's size. One such value is the size of an error page.
+/// Last words of the names of a response's size. An error page has one size, or a few. Large responses may be a cause.
 const SIZES: [&str; 6] = ["size", "bytes", "length", "len", "sent", "reslen"];
 
 /// The words of which the name of a request's whole duration is made. The duration of a part has another word too.
@@ -99,7 +99,7 @@ fn coincides(lines: Lines, totals: Lines) -> bool {
 fn has_name_of_symptom(found: &ValueLines) -> bool {
     let words = words(&found.field);
     let last = words.iter().rfind(|word| !matches!(&***word, "code" | "name" | "extracted")).map_or("", |word| word);
-    let is_size = SIZES.contains(&last) && Derived::of(&found.value).is_none();
+    let is_size = SIZES.contains(&last) && !Derived::of(&found.value).is_some_and(|derived| derived.is_open_ended());
     let is_duration =
         words.iter().all(|word| DURATIONS.contains(&&**word)) && words.len() > usize::from(last.len() <= 2);
     found.field == LINE

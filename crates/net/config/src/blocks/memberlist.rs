@@ -18,6 +18,8 @@ pub struct MemberlistConfig {
     /// off.
     pub join_members: Vec<String>,
     /// Default empty. Only members with the same label gossip with each other. Set it if two clusters share a network.
+    /// Without different labels, an ingester that starts while the bucket is down could mistake another cluster with
+    /// the same bucket address for its own.
     pub cluster_label: String,
     /// Default empty. This file holds the AES keys for gossip, one per line, as printed by `openssl rand -base64 32`.
     /// The first key encrypts, all keys decrypt, and clear text is dropped. The file is reloaded when it changes. If

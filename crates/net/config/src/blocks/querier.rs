@@ -13,11 +13,15 @@ pub struct QuerierConfig {
     /// wait for the bucket do not count. Use about two per core. It cannot be `0`.
     pub max_concurrent: u32,
     /// Default `false`. If true, a query may name several tenants, as in `X-Scope-OrgID: a|b`. Its streams then get the
-    /// label `__tenant_id__`. This setting is read by query frontends.
+    /// label `__tenant_id__`. This setting is read by query frontends. Selectors and groupings see that label, but
+    /// pipeline stages do not. A range aggregation keeps tenants apart even with its own `by`. A stream's own label of
+    /// that name becomes `original___tenant_id__`.
     pub multi_tenant_queries_enabled: bool,
     /// Default `false`. If true, a query may name several tenants, and `X-Scope-OrgID: *` queries all tenants that its user
     /// may read. Without users, any client that can set this header reads every tenant, without having to know their names.
-    /// This setting is read by query frontends.
+    /// This setting is read by query frontends. The query fails if there are more than 100 tenants, or if too many
+    /// ingesters cannot list theirs. A tenant that an import has created appears within ten seconds. In pushes, live
+    /// tails, rules and deletes, `*` is the name of one tenant.
     pub multi_tenant_wildcard_enabled: bool,
     /// Default `false`. If true, a query of history does not fail when too many ingesters are down. It is answered from the
     /// bucket, with a warning that it may lack lines. Rules and exports still fail. This setting is read by query frontends.

@@ -24,9 +24,9 @@ pub struct RulerConfig {
     /// Default none. The rules of these tenants are not evaluated, even if the tenants are in `enabled_tenants`.
     pub disabled_tenants: Vec<String>,
     /// Default empty. Each alert links to its query in the Grafana at this URL. If it is empty or no URL, the
-    /// alert links to the search page.
+    /// alert links to the web UI.
     pub external_url: String,
-    /// Default empty. The links in alerts open the search page at this URL. If empty, they use the address at which the
+    /// Default empty. The links in alerts open the web UI at this URL. If empty, they use the address at which the
     /// ruler reaches the query frontends.
     pub search_page_url: String,
     /// Default empty. The links in alerts open the Grafana data source with this UID.

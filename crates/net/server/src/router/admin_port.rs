@@ -28,7 +28,7 @@ pub(crate) struct PortRouting {
     pub(crate) has_admin_port: bool,
     /// `server.http_path_prefix`
     pub(crate) prefix: Arc<str>,
-    /// True when `/` is the search page.
+    /// True when `/` is the web UI.
     pub(crate) has_page: bool,
 }
 
@@ -51,7 +51,7 @@ pub(crate) async fn middleware(State(routing): State<PortRouting>, request: Requ
     let route = path.as_str().strip_prefix(&*routing.prefix).unwrap_or(path.as_str());
     let is_admin = request.extensions().get::<OnAdminPort>().is_some();
     let text = match (Requirement::of(route, routing.has_page), is_admin) {
-        // The search page could not run queries on the admin port.
+        // The web UI could not run queries on the admin port.
         (_, true) if matches!(route, "" | "/") => {
             return Redirect::temporary(&format!("{}/status", routing.prefix)).into_response();
         }

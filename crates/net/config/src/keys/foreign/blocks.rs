@@ -33,7 +33,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("partition_ring", NO_KAFKA),
     harmless("metastore", NO_KAFKA),
     harmless("metastore_client", NO_KAFKA),
-    replaced("ui.enabled", "there is no /ui: the search page is at /, the status pages at /status").unless(&["false"]),
+    replaced("ui.enabled", "there is no /ui: the web UI is at /, the status pages at /status").unless(&["false"]),
     harmless("ui", "the status page is at /"),
     replaced("operational_config", "pushes and new streams are not logged one by one").unless(&["false"]),
     dangerous(

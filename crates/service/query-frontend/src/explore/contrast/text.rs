@@ -90,7 +90,12 @@ pub(super) async fn add_values(
     found.compared += EXAMPLES as u64;
 
     let mut counts = BTreeMap::<(String, String), [u64; 2]>::new();
-    let of_sets = try_join_all(sets.iter().map(|set| count_patterns(engine, request, set, &patterns))).await?;
+    // Reading headers costs more than all patterns together, and shows nothing if every line has the same source.
+    let header = header_of(&newest);
+    let counted: Vec<String> = patterns.iter().chain(header.iter().map(|(_, source)| source)).cloned().collect();
+    let of_sets = try_join_all(sets.iter().map(|set| count_patterns(engine, request, set, &counted))).await?;
+    let of_source: u64 = of_sets.iter().filter_map(|of_set| of_set.get(patterns.len())).sum();
+    let all_lines = found.totals.selected * if overlap { 2 } else { 1 } + found.totals.baseline;
     for (side, of_set) in of_sets.into_iter().enumerate() {
         for (pattern, lines) in patterns.iter().zip(of_set) {
             let key = (LINE.to_owned(), pattern.clone());
@@ -103,7 +108,7 @@ pub(super) async fn add_values(
     text.is_partial =
         100 * counted < 99 * found.totals.selected && (text.is_partial || 10 * counted < 9 * found.totals.selected);
 
-    if let Some([start, between, end]) = header_of(&newest) {
+    if let Some(([start, between, end], _)) = header.filter(|_| of_source < all_lines) {
         let [host, program] = SOURCE_LABELS;
         let regex = format!("{start}(?P<{host}>{NAME}){between}(?P<{program}>{NAME}){end}");
         let fields =
@@ -164,11 +169,11 @@ async fn count_patterns(
     Ok((0..patterns.len()).map(|index| sum(index).round() as u64).collect())
 }
 
-/// Returns the header that most of some lines have.
-fn header_of(lines: &[LogEntries]) -> Option<[&'static str; 3]> {
+/// Returns the header that most of some lines have, and a pattern for the host and the program of the first.
+fn header_of(lines: &[LogEntries]) -> Option<([&'static str; 3], String)> {
     static REGEXES: LazyLock<[Regex; 2]> = LazyLock::new(|| {
         HEADERS.map(|[start, between, end]| {
-            Regex::new(&format!("(?-u){start}({NAME}){between}{NAME}{end}")).expect("a constant pattern")
+            Regex::new(&format!("(?-u){start}({NAME}){between}({NAME}){end}")).expect("a constant pattern")
         })
     });
     let lines = || lines.iter().flat_map(LogEntries::iter);
@@ -177,5 +182,9 @@ fn header_of(lines: &[LogEntries]) -> Option<[&'static str; 3]> {
         let hosts = lines().filter_map(|entry| regex.captures(entry.line())?.get(1));
         2 * hosts.filter(|host| level::named(host.as_bytes()).is_none()).count() > lines().count()
     };
-    REGEXES.iter().position(is_common).map(|index| HEADERS[index])
+    let index = REGEXES.iter().position(is_common)?;
+    let first = lines().find_map(|entry| REGEXES[index].captures(entry.line()))?;
+    // With the sign behind the program, `ssh` does not match `sshd`.
+    let source = &first[0][first.get(1)?.start()..=first.get(2)?.end()];
+    Some((HEADERS[index], format!("<_> {}<_>", str::from_utf8(source).ok()?)))
 }
