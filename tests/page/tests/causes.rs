@@ -160,14 +160,10 @@ async fn the_start_page_shows_errors_and_the_alert_of_a_metric() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_number_beside_a_value_is_that_of_its_lines() -> Result<()> {
     let server = Skald::start(&[]).await?;
-    let lines = [
-        (3000, r#"{"tags":["eu","vip","vip"],"os":"iOS"}"#),
-        (2000, r#"{"tags":["vip"],"os":"ios"}"#),
-        (1000, r#"{"tags":["eu"]}"#),
-    ];
+    let lines = [(3000, r#"{"tags":["eu","vip","vip"]}"#), (2000, r#"{"tags":["vip"]}"#), (1000, r#"{"tags":["eu"]}"#)];
     server.push(&[("app", "shop")], &lines).await?;
     let browser = Browser::start(1440, 900).await?;
-    for (query, name, value) in [("{app=`shop`}", "tags", "vip"), ("tags:*", "tags", "vip"), ("tags:*", "os", "i")] {
+    for (query, name, value) in [("{app=`shop`}", "tags", "vip"), ("tags:*", "tags", "vip")] {
         browser.open(&format!("{}/?query={query}", server.url())).await?;
         browser.until(&format!("document.querySelector('#fields summary[title={name}]')")).await?;
         browser

@@ -123,8 +123,7 @@ impl<R: BufRead> Read for ByLine<R> {
                 encoding == WINDOWS_1252 || line.chars().filter(|c| !c.is_ascii()).count() >= CHARACTERS_MIN
             };
             let lines = bytes.split_inclusive(|byte| *byte == b'\n').map(|line| match str::from_utf8(line) {
-                _ if encoding == ISO_2022_JP && !(line.is_ascii() && has_kanji(line)) => String::from_utf8_lossy(line),
-                _ if encoding == ISO_2022_JP => encoding.decode_without_bom_handling(line).0,
+                _ if encoding == ISO_2022_JP => with_kanji(line).into(),
                 Ok(text) if text.is_ascii() || is_certain(text) => Cow::Borrowed(text),
                 _ => encoding.decode_without_bom_handling(line).0,
             });
@@ -137,11 +136,31 @@ impl<R: BufRead> Read for ByLine<R> {
 /// ISO-2022-JP has only the bytes of ASCII. Colour codes begin with the same byte as its escape sequences, and also have its
 /// `ESC ( B`, so only its switch to kanji proves it.
 fn has_kanji(text: &[u8]) -> bool {
-    memchr::memchr_iter(ESCAPE, text).any(|at| matches!(text[at + 1..], [b'$', b'B' | b'@', ..]))
+    kanji_start(text).is_some()
+}
+
+fn kanji_start(text: &[u8]) -> Option<usize> {
+    memchr::memchr_iter(ESCAPE, text).find(|at| matches!(text[at + 1..], [b'$', b'B' | b'@', ..]))
+}
+
+/// Decodes only the runs of kanji in a line, so that its colour codes and its UTF-8 stay.
+fn with_kanji(mut line: &[u8]) -> String {
+    let mut text = String::new();
+    while let Some(start) = kanji_start(line) {
+        let (before, run) = line.split_at(start);
+        let len =
+            run.iter().skip(1).position(|byte| matches!(*byte, ESCAPE | b'\r' | b'\n')).map_or(run.len(), |at| at + 1);
+        text += &String::from_utf8_lossy(before);
+        text += &ISO_2022_JP.decode_without_bom_handling(&run[..len]).0;
+        line = match &run[len..] {
+            [ESCAPE, b'(', b'B' | b'J', rest @ ..] | rest => rest,
+        };
+    }
+    text + &String::from_utf8_lossy(line)
 }
 
 fn decide(sample: &[u8], given: Option<Given>) -> Charset {
-    if sample.is_ascii() && has_kanji(sample) {
+    if has_kanji(sample) && is_mostly_utf8(sample) {
         return given
             .filter(|it| it.is_for_file)
             .map_or(Charset::Detected(ISO_2022_JP), |it| Charset::Known(it.encoding));

@@ -73,7 +73,7 @@ async fn list(shared: Arc<Shared>, last: Arc<Mutex<Option<InBucket>>>) -> Result
 async fn of_ingesters(shared: &Shared) -> Result<(Vec<String>, CommitVector), String> {
     let ring = shared.view(INGESTER_RING);
     let (set, mut need, mut names) = (ring.read_set(), ring.leaving_positions().clone(), Vec::new());
-    let mut quorum = set.quorum();
+    let (mut quorum, mut unable) = (set.quorum(), None);
     let mut calls: FuturesUnordered<_> =
         set.members.iter().map(|member| async move { (member, of_ingester(shared, member).await) }).collect();
     while !quorum.is_certain()
@@ -85,23 +85,35 @@ async fn of_ingesters(shared: &Shared) -> Result<(Vec<String>, CommitVector), St
                 need.merge(&flushed);
                 quorum.answered(&member.instance.id);
             }
-            Err(reason) => quorum.failed(&member.instance.id, reason),
+            Err(NoList::Silent(reason)) => quorum.failed(&member.instance.id, reason),
+            Err(NoList::Unable(reason)) => {
+                unable = Some(format!("the ingester {} {reason}", member.instance.id));
+                quorum.failed(&member.instance.id, reason.to_owned());
+            }
         }
     }
-    quorum.check().map_err(|error| error.to_string())?;
+    // The quorum's error advises to forget silent ingesters, which would lose the lines of a healthy one.
+    quorum.check().map_err(|error| unable.unwrap_or_else(|| error.to_string()))?;
     Ok((names, need))
 }
 
-async fn of_ingester(shared: &Shared, member: &Member) -> Result<(Vec<String>, CommitVector), String> {
+enum NoList {
+    Silent(String),
+    /// The ingester is healthy.
+    Unable(&'static str),
+}
+
+async fn of_ingester(shared: &Shared, member: &Member) -> Result<(Vec<String>, CommitVector), NoList> {
     let client = shared.watched_ingesters()(&member.instance);
     let call = client.tenants(pb::TenantsRequest { known_version: 0, wants_names: true });
-    let list = timeout(INGESTER_TIMEOUT, call).await.map_err(|_| "too slow")?.map_err(|error| error.to_string())?;
+    let list = timeout(INGESTER_TIMEOUT, call).await.map_err(|_| NoList::Silent("too slow".to_owned()))?;
+    let list = list.map_err(|error| NoList::Silent(error.to_string()))?;
     if !list.tenants.is_empty() {
-        return Err("its version cannot name its tenants".to_owned());
+        return Err(NoList::Unable("has a version that cannot name its tenants; name them until the upgrade is done"));
     }
     if !list.is_complete {
-        return Err("it is still flushing the lines from before its restart".to_owned());
+        return Err(NoList::Unable("is flushing the lines from before its restart; try again in a few seconds"));
     }
-    let flushed = CommitVector::try_from(&list.need.unwrap_or_default()).map_err(|error| error.to_string())?;
-    Ok((list.names, flushed))
+    let flushed = CommitVector::try_from(&list.need.unwrap_or_default());
+    Ok((list.names, flushed.map_err(|error| NoList::Silent(error.to_string()))?))
 }

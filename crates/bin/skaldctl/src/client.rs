@@ -11,6 +11,7 @@ use bytes::Bytes;
 use reqwest::{
     Method, RequestBuilder, Response, StatusCode, Upgraded, Url,
     header::{self, HeaderMap, HeaderName, HeaderValue},
+    redirect::{Action, Attempt, Policy},
 };
 use serde::de::DeserializeOwned;
 use skald_http_formats::{NO_OPTIMIZATIONS, WARNING};
@@ -31,6 +32,8 @@ use crate::{access, cli::ServerArgs, error::Usage, notes, retry};
 const QUERY_STRING_BYTES_MAX: usize = 6 * 1024;
 /// Error bodies are truncated to this size, so that a proxy's error page does not flood the terminal.
 const ERROR_TEXT_BYTES_MAX: usize = 4 * 1024;
+
+const PUSH_PATH: &str = "loki/api/v1/push";
 
 const STILL_OPTIMIZED: &str = "warning: the server did not confirm --no-optimizations, so it may have used them. \
                                The option needs Skald 1.1.1 or newer, and applies only to queries of stored lines";
@@ -72,7 +75,8 @@ impl fmt::Display for ServerError {
         match self.code {
             ErrorCode::TenantRequired => f.write_str(" (name the tenant with --org-id)"),
             ErrorCode::LoginRequired => f.write_str(" (see `skaldctl login`)"),
-            _ if self.status == StatusCode::NOT_FOUND => f.write_str(" (does --addr name a server of this API?)"),
+            _ if self.status == StatusCode::NOT_FOUND => f.write_str(" (does the address name a server of this API?)"),
+            _ if self.status.is_redirection() => f.write_str(" (a redirect, perhaps to a login page)"),
             _ => Ok(()),
         }
     }
@@ -97,6 +101,7 @@ impl Client {
         let http = access::tls(args, with_proxy(args)?)?
             .user_agent(concat!("skaldctl/", env!("CARGO_PKG_VERSION")))
             .default_headers(headers)
+            .redirect(Policy::custom(redirect))
             // Websockets start as HTTP/1.1, and sequential requests gain nothing from HTTP/2.
             .http1_only()
             .connect_timeout(args.timeout)
@@ -240,7 +245,7 @@ impl Client {
     pub(crate) async fn push(&self, body: Bytes) -> anyhow::Result<Response> {
         let request = self
             .http
-            .post(self.url("loki/api/v1/push"))
+            .post(self.url(PUSH_PATH))
             .header(header::CONTENT_TYPE, "application/x-protobuf")
             .header(header::CONTENT_ENCODING, "snappy")
             .body(body)
@@ -300,6 +305,16 @@ impl Client {
             root_cause(error.without_url()).context(context)
         })
     }
+}
+
+/// Most redirects turn a push into a GET without its lines, whose success would pass for the push's.
+fn redirect(attempt: Attempt<'_>) -> Action {
+    let is_push = attempt.previous().first().is_some_and(|url| url.path().ends_with(PUSH_PATH));
+    let keeps_body = matches!(attempt.status(), StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT);
+    if is_push && !(keeps_body && attempt.url().path().ends_with("/push")) {
+        return attempt.stop();
+    }
+    Policy::default().redirect(attempt)
 }
 
 /// Begins a client that uses the chosen proxy.

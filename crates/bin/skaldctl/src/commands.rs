@@ -51,7 +51,8 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         session.marks = Marks::of(query);
     }
     let query = match &mut cli.command {
-        _ if session.is_logcli => None,
+        // On stdin, a query may lack its selector, and then has other places.
+        _ if session.is_logcli || session.stdin => None,
         Command::InstantQuery(args) => Some(args.query.clone()),
         command => command.search().map(|(query, _)| query.clone()),
     };

@@ -64,7 +64,9 @@ pub(crate) async fn send(
                         return Ok(Outcome::Rejected(anyhow!("the server blocks this tenant's pushes")));
                     }
                     Ok(_) => return Ok(Outcome::Stored),
-                    Err(error) if status == StatusCode::BAD_REQUEST => return Ok(Outcome::Rejected(error)),
+                    Err(error) if matches!(status, StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE) => {
+                        return Ok(Outcome::Rejected(error));
+                    }
                     Err(error) if status == StatusCode::TOO_MANY_REQUESTS => (error, retry_after, limited_tries_max),
                     Err(error) if status.is_server_error() => (error, retry_after, TRIES_MAX),
                     Err(error) => return Err(error),

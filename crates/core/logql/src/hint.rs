@@ -56,7 +56,7 @@ impl ParseError {
         let mut attempts = fixes.chunks(1).take(ATTEMPTS_MAX).chain([&fixes[..]]);
         if let Some(fixes) = attempts.find(|fixes| parse_allow_empty(&applied(query, fixes)).is_ok()) {
             let advice: Vec<_> = fixes.iter().take(NAMED_MAX).map(|fix| fix.advice.as_str()).collect();
-            self.message += &format!(". Hint: {}", advice.join("; "));
+            self.message += &format!("; hint: {}", advice.join("; "));
         }
         self
     }
@@ -135,13 +135,13 @@ fn unquoted_values(query: &str, code: &str) -> Vec<Fix> {
         let (operator, value) = (&found[1], found.get(2)?);
         let before = &code[..value.start()];
         let is_in_selector = before.rfind('{') > before.rfind('}');
-        let is_number = value.as_str().starts_with(|c: char| c.is_ascii_digit() || c == '-') && !is_in_selector;
+        let is_number = !is_in_selector && parse_allow_empty(&format!("{{}} | a={}", value.as_str())).is_ok();
         let renames = before.rsplit('|').next()?.trim_start().starts_with("label_format");
         let is_valid = matches!(operator, "==" | "<=" | ">=") || (is_number && matches!(operator, "=" | "!="));
         if is_valid || renames || !found[3].is_empty() {
             return None;
         }
-        let text = format!("{:?}", query[value.range()].trim_matches('\''));
+        let text = format!("{:?}", query[value.range()].trim_matches(['\'', '“', '”', '‘', '’']));
         Some(Fix { place: value.range(), advice: format!("put the value in double quotes, as in {text}"), text })
     };
     VALUES.captures_iter(code).take(ATTEMPTS_MAX).filter_map(fix).collect()
@@ -179,6 +179,8 @@ mod tests {
                 r#"{a="b"} | json | n=5 | label_format c=d | region=eu-1.x"#,
                 r#"put the value in double quotes, as in "eu-1.x""#,
             ),
+            ("{a=“b”}", r#"put the value in double quotes, as in "b""#),
+            (r#"{a="b"} | host=10.0.0.1"#, r#"put the value in double quotes, as in "10.0.0.1""#),
             ("{a='b c'}", r#"put the value in double quotes, as in "b c""#),
             (
                 "{a=5} |= timeout",
@@ -195,7 +197,7 @@ mod tests {
             let error = parse(query).unwrap_err();
             let hinted = error.clone().with_hint(query).to_string();
             let hint = hinted.strip_prefix(&error.to_string()).unwrap();
-            assert_eq!(hint.trim_start_matches(". Hint: "), expect, "{query}");
+            assert_eq!(hint.trim_start_matches("; hint: "), expect, "{query}");
         }
     }
 

@@ -17,11 +17,11 @@ pub const ALERT_LINES_MAX: usize = 20;
 /// Longer lines and label values are cut. Chat services limit a whole message to a few kilobytes.
 const TEXT_BYTES_MAX: usize = 1024;
 
-/// A line of JSON with more bytes is summarised, and each of its values gets this many.
-const SHORT_BYTES_MAX: usize = 300;
+/// Limit on each value in the summary of a line.
+const VALUE_BYTES_MAX: usize = 300;
 
-/// The fields that say what has happened, in lower case, apart from those of an error.
-const TELLING_FIELDS: [&str; 14] = [
+/// The names of a message, and of the fields that say where it comes from, in lower case.
+const MESSAGE_FIELDS: [&str; 12] = [
     "msg",
     "message",
     "_msg",
@@ -31,12 +31,14 @@ const TELLING_FIELDS: [&str; 14] = [
     "short_message",
     "textpayload",
     "log",
-    "method",
-    "path",
-    "uri",
-    "url",
-    "status",
+    "event",
+    "body",
+    "fields_message",
 ];
+const CONTEXT_FIELDS: [&str; 5] = ["method", "path", "uri", "url", "status"];
+
+/// Number of fields in the summary of a line.
+const SUMMARY_FIELDS_MAX: usize = 16;
 
 /// A log query for the latest [`ALERT_LINES_MAX`] lines of a sample.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -78,25 +80,30 @@ pub fn log_line<'a>(timestamp: i64, line: &str, labels: impl Iterator<Item = (&'
 
 /// Returns the message and the error of a long line of JSON, whose first kilobyte may have neither.
 fn summary(line: &str) -> Option<String> {
-    if line.len() <= SHORT_BYTES_MAX || !line.trim_start().starts_with('{') {
+    const CONTEXT: u8 = 2;
+    if line.len() <= TEXT_BYTES_MAX || !line.trim_start().starts_with('{') {
         return None;
     }
-    let mut found: Vec<(String, String)> = Vec::new();
+    // The message comes first, then the error.
+    let mut found: BTreeMap<(u8, String), String> = BTreeMap::new();
     line_fields(line.as_bytes(), &mut |field| {
-        let is_telling = || TELLING_FIELDS.iter().any(|name| name.eq_ignore_ascii_case(field.name));
-        let is_blank = matches!(field.value, b"" | b"false" | b"0");
-        let is_new = || found.len() < TELLING_FIELDS.len() && found.iter().all(|(name, _)| name != field.name);
-        if !is_blank && (is_telling() || field_names::is_of_error(field.name)) && is_new() {
-            let value = String::from_utf8_lossy(field.value);
-            let first_line = value.trim_start().lines().next().unwrap_or_default();
-            found.push((
-                field.name.to_owned(),
-                first_line[..first_line.floor_char_boundary(SHORT_BYTES_MAX)].to_owned(),
-            ));
+        let is_in = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(field.name));
+        let is_counter = || field.value.iter().all(u8::is_ascii_digit) && !field.name.to_lowercase().ends_with("code");
+        let rank = match field.value {
+            b"" | b"false" | b"0" => return,
+            _ if is_in(&MESSAGE_FIELDS) => 0,
+            _ if field_names::is_of_error(field.name) && !is_counter() => 1,
+            _ if is_in(&CONTEXT_FIELDS) => CONTEXT,
+            _ => return,
+        };
+        let value = String::from_utf8_lossy(&field.value[..field.value.len().min(VALUE_BYTES_MAX)]);
+        found.entry((rank, field.name.to_owned())).or_insert(Vec::from_iter(value.split_whitespace()).join(" "));
+        if found.len() > SUMMARY_FIELDS_MAX {
+            found.pop_last();
         }
     });
-    let pairs: Vec<_> = found.iter().map(|(name, value)| format!("{name}={value:?}")).collect();
-    (!pairs.is_empty()).then(|| pairs.join(" "))
+    found.keys().next().filter(|(rank, _)| *rank < CONTEXT)?;
+    Some(Vec::from_iter(found.iter().map(|((_, name), value)| format!("{name}={value:?}"))).join(" "))
 }
 
 /// Merges the results of [`line_queries`] by sample.
@@ -259,5 +266,14 @@ mod tests {
         let merged = &merged[&Labels::empty()];
         assert!(merged.iter().map(|line| line.timestamp).eq((10..30).rev()));
         assert_eq!(merged[0].line, "€".repeat(341) + "…");
+    }
+
+    #[test]
+    fn only_a_line_that_would_be_cut_is_summarised() {
+        let padded = |rest: &str| format!(r#"{{"pad":"{}",{rest}}}"#, "x".repeat(TEXT_BYTES_MAX));
+        let wide = padded(r#""status":502,"errors":3,"error":"reset\n by peer","msg":"failed""#);
+        assert_eq!(summary(&wide).unwrap(), r#"msg="failed" error="reset by peer" status="502""#);
+        assert_eq!(summary(&padded(r#""status":502"#)), None);
+        assert_eq!(summary(r#"{"msg":"short"}"#), None);
     }
 }

@@ -86,7 +86,7 @@ function alertOnMetric(query) {
     const written = `(${query}\n) ${kind.selectedIndex ? '<' : '>'} ${Number(threshold.value)}`;
     const { data: expr } = await ask('loki/api/v1/format_query', { query: written });
     const annotations = {
-      summary: `The value is {{ $value }}, ${kind.value} ${Number(threshold.value)}`,
+      summary: `The value is {{ $value | printf "%.6g" }}, ${kind.value} ${Number(threshold.value)}`,
       [LINK]: 'lines',
     };
     return change('POST', ['rules', SEARCHES], JSON.stringify({ name, rules: [{ alert: name, expr, annotations }] }));

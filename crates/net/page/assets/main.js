@@ -97,17 +97,14 @@ const actions = {
   top: (field) => {
     const { label, stage } = asLabel(field);
     const elements = elementsIn(list.lines, field.name);
+    const isArray = Boolean(field.isArray) || elements.length > 0;
     const query = sent(withStageOnce(logql, stage), span).text;
     const filter = (/** @type {string} */ value, /** @type {boolean} */ isWanted) =>
-      actions.edit((isWanted ? filterFor : filterOut)({ ...field, value, isArray: elements.length > 0 }));
-    topValues(field.name, query, label, span, filter, {
-      elements,
-      ignoresCase: isPlain(state.query) && field.origin !== 'stream',
-    });
+      actions.edit((isWanted ? filterFor : filterOut)({ ...field, value, isArray }));
+    topValues(field.name, query, label, span, filter, { elements, isArray });
   },
   setRange: (range) => go(range),
   columns: () => columnsOf(state),
-  isPlain: () => isPlain(state.query),
   toggleColumn: (name) => {
     const names = columnsOf(state);
     if (names.includes(name)) return setColumns(names.filter((other) => other !== name));

@@ -17,7 +17,6 @@ import { isPlain, term, withSearch, withTerm } from './words.js';
  * @property {(range: import('./time.js').Range) => void} setRange
  * @property {(name: string) => void} toggleColumn
  * @property {() => string[]} columns
- * @property {() => boolean} isPlain whether the search is in plain words
  */
 
 /** @param {Field} field @returns {(text: string) => string} */

@@ -103,7 +103,9 @@ async function fieldsIn({ query, span, signal }, lines) {
     .map(({ label: name, parsers, cardinality: values }) => {
       // Only the lines tell whether values have colours, which `logfmt` would keep.
       const stages = parsers ? [...parsers.map((parser) => `| ${parser}`), ...(stagesFor(lines, name) ?? [])] : [];
-      return { name, origin: parsers ? 'line' : 'metadata', stage: fewest(stages).join(' ').trim(), values };
+      // The parser `json` finds single values, and only `fields` enters arrays.
+      const isArray = parsers?.includes('json') && parsers.includes('fields');
+      return { name, origin: parsers ? 'line' : 'metadata', stage: fewest(stages).join(' ').trim(), values, isArray };
     });
   return { fields, isSample };
 }
@@ -145,9 +147,9 @@ function entry(field, search, open) {
 async function topValues(field, { query, span, signal, actions }) {
   const { name, elements = [] } = field;
   const { label, stage } = asLabel(field);
-  const counted = { name, label, elements, ignoresCase: actions.isPlain() && field.origin !== 'stream' };
+  const isArray = Boolean(field.isArray) || elements.length > 0;
+  const counted = { name, label, elements, isArray };
   const top = await frequentValues(sent(withStageOnce(query, stage), span).text, counted, span, signal, VALUES_MAX);
-  const isArray = elements.length > 0;
   if (!top.length) return [el('small', null, 'No values')];
   const rows = top.map(({ value, lines }) => {
     const include = el(

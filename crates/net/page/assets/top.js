@@ -15,18 +15,17 @@ import { term, withSearch } from './words.js';
  * @property {string} name
  * @property {string} label its name in the query
  * @property {string[]} [elements] those of its arrays in the loaded lines
- * @property {boolean} [ignoresCase] whether a filter for a value also finds its other spellings, as plain search does
+ * @property {boolean} [isArray] whether any line may have an array
  */
 
 const VALUES_MAX = 100;
 
-/** Number of values among which other spellings are looked for, and of the elements of arrays that are counted. */
-const SPELLINGS_MAX = 50;
+/** Number of the elements of arrays that are counted. */
 const ELEMENTS_MAX = 10;
 
 /**
  * @param {string} title @param {string} query gives its lines the label `name` @param {string} name @param {Span} span
- * @param {(value: string, isWanted: boolean) => void} filter @param {Pick<Field, 'elements' | 'ignoresCase'>} [traits]
+ * @param {(value: string, isWanted: boolean) => void} filter @param {Pick<Field, 'elements' | 'isArray'>} [traits]
  */
 export async function topValues(title, query, name, span, filter, traits = {}) {
   const body = el('div', { class: 'totals' }, el('p', { class: 'quiet' }, 'Counting …'));
@@ -50,7 +49,7 @@ export async function topValues(title, query, name, span, filter, traits = {}) {
       el('span', { class: 'do' }, button(value, true), button(value, false)),
     ]);
     const rest =
-      total > listed && !traits.elements?.length && ` ${count(total - listed)} have other values than these.`;
+      total > listed && !traits.isArray && ` ${count(total - listed)} have other values than these.`;
     const caveat = !isExact && ' There are so many values that the counts are estimates.';
     const note = el(
       'p',
@@ -80,21 +79,13 @@ async function rank(query, field, span, signal) {
  *
  * @param {string} query @param {Field} field @param {Span} span @param {AbortSignal} signal @param {number} most
  */
-export async function frequentValues(query, { name, label, elements = [], ignoresCase }, span, signal, most) {
-  const groups = await countLines(query, span, signal, label, Math.max(most + 1, SPELLINGS_MAX));
-  const keyOf = (/** @type {string} */ value) => (ignoresCase || elements.length ? value.toLowerCase() : value);
-  /** @type {Map<string, { value: string, lines: number }>} */
-  const merged = new Map();
-  for (const { value, lines } of groups.filter(({ value }) => value)) {
-    const earlier = merged.get(keyOf(value));
-    merged.set(keyOf(value), { value: earlier?.value ?? value, lines: lines + (earlier?.lines ?? 0) });
-  }
-  let top = [...merged.values()];
-  if (elements.length) {
+export async function frequentValues(query, { name, label, elements = [], isArray }, span, signal, most) {
+  let top = (await countLines(query, span, signal, label, most + 1)).filter(({ value }) => value);
+  if (isArray) {
     // A label has only the first element of an array. So each likely element is counted by a search of its own.
     const limit = Math.min(most, ELEMENTS_MAX);
     const likely = [...elements.slice(0, limit), ...top.slice(0, limit).map(({ value }) => value)];
-    const counting = [...new Map(likely.map((value) => [keyOf(value), value])).values()].map(async (value) => {
+    const counting = [...new Set(likely)].map(async (value) => {
       const [all] = await countLines(withSearch(query, term(name, value)), span, signal);
       return { value, lines: all?.lines ?? 0 };
     });

@@ -26,7 +26,7 @@ export function firingAlerts(signal) {
     firing.sort((a, b) => Date.parse(b.activeAt) - Date.parse(a.activeAt));
     const items = firing.slice(0, ALERTS_MAX).map(({ labels: { alertname, ...labels }, annotations, activeAt }) => {
       const href = annotations[LINK]?.startsWith('query=') ? `?${annotations[LINK]}` : '?view=rules';
-      const text = annotations.summary ?? Object.values(labels).join(', ');
+      const text = [annotations.summary, Object.values(labels).join(', ')].filter(Boolean).join(' · ');
       const since = writeTime(Math.floor(Date.parse(activeAt) / MINUTE_MS) * MINUTE_MS);
       return el('li', null, el('a', { href }, alertname), ' ', text, el('small', null, `since ${since}`));
     });

@@ -21,6 +21,8 @@ struct State {
     tenants: BTreeMap<u64, Listed>,
     version: u64,
     is_complete: bool,
+    /// Whether a frontend has asked for the names.
+    is_wanted: bool,
     /// End of the last lease.
     leased_until: Option<Instant>,
 }
@@ -73,9 +75,16 @@ impl TenantList {
         }
     }
 
+    /// Whether queries of all tenants fail until the replayed rows are flushed.
+    pub(crate) fn is_awaited(&self) -> bool {
+        let state = self.0.lock();
+        state.is_wanted && !state.is_complete
+    }
+
     /// Returns the names of the tenants, without a lease. The caller adds the commit vector, as for [`Self::lease`].
     pub(crate) fn names(&self) -> pb::TenantList {
-        let state = self.0.lock();
+        let mut state = self.0.lock();
+        state.is_wanted = true;
         let names = state.tenants.values().map(|listed| listed.name.to_string()).collect();
         pb::TenantList { names, is_complete: state.is_complete, ..Default::default() }
     }
@@ -104,8 +113,10 @@ mod tests {
     async fn only_a_tenant_that_a_leased_list_lacks_waits() {
         let [known, new] = ["known", "new"].map(|name| TenantId::new(name).unwrap());
         let list = TenantList::new(0);
-        assert!(!list.lease(0).is_complete);
+        assert!(!list.lease(0).is_complete && !list.is_awaited());
+        assert!(!list.names().is_complete && list.is_awaited());
         list.set_flushed(1);
+        assert!(!list.is_awaited());
         assert!(list.add(&known, 5).now_or_never().is_some());
         let first = list.lease(0);
         assert_eq!((first.is_complete, first.tenants), (true, vec![tenant_key("known")]));

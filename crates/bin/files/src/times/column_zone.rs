@@ -6,18 +6,24 @@ use regex::Regex;
 
 use super::written::Written;
 
-/// Returns the zone as it would follow a time, or a text in brackets that may be one.
+/// Returns the zone as it would follow a time, or a text in brackets that may be one. A name that is only partly understood
+/// has none, because no option corrects a stated zone.
 pub(crate) fn of_name(name: &str) -> Option<String> {
-    static ZONE: LazyLock<Regex> = LazyLock::new(|| {
+    static FORMS: LazyLock<[Regex; 3]> = LazyLock::new(|| {
         // The letters also occur in `outcome` and `mgmt`.
-        let utc = r"(?:^|[^A-Za-z]|time|stamp|date)(utc|gmt)([+-][0-9:]+)?(?:$|[^a-z])|(UTC|GMT|Utc|Gmt)([+-][0-9:]+)?(?:$|[^a-z])";
-        Regex::new(&format!(r"{utc}|[(\[]([A-Z][A-Za-z/_]+)[)\]]")).expect("a constant pattern")
+        let utc = r"(?:^|[^A-Za-z/]|(?i:time|stamp|date))(?i:utc|gmt)|[a-z](?:UTC|GMT|Utc|Gmt)";
+        [
+            format!(r"(?:{utc}|[(\[]) *([+-]) *(\d\d?(?::?\d\d)?)[)\]]?$"),
+            format!(r"(?:{utc})[)\]]?$|^(?i:(?:utc|gmt)[ _-]?(?:date|time|stamp|ts)+)$"),
+            r"[(\[]([A-Z]{3,5}|[A-Z][a-z]+/[A-Za-z/_]+)[)\]]$".to_owned(),
+        ]
+        .map(|form| Regex::new(&form).expect("a constant pattern"))
     });
-    let found = ZONE.captures(name)?;
-    Some(match found.get(5) {
-        Some(bracketed) => bracketed.as_str().to_owned(),
-        None => format!("UTC{}", found.get(2).or(found.get(4)).map_or("", |offset| offset.as_str())),
-    })
+    let (name, [with_offset, utc, bracketed]) = (name.replace('\u{2212}', "-"), &*FORMS);
+    if let Some(found) = with_offset.captures(&name) {
+        return Some(format!("UTC{}{}", &found[1], &found[2]));
+    }
+    if utc.is_match(&name) { Some("UTC".to_owned()) } else { Some(bracketed.captures(&name)?[1].to_owned()) }
 }
 
 /// Returns `value` with `zone`, if it is a time that has no zone of its own.
@@ -38,6 +44,15 @@ mod tests {
             ("timeutc", "UTC"),
             ("Date (GMT+09:00)", "UTC+09:00"),
             ("Time (Asia/Seoul)", "Asia/Seoul"),
+            ("Time (UTC \u{2212}05:00)", "UTC-05:00"),
+            ("Time (+0200)", "UTC+0200"),
+            ("TIME_MGMT", ""),
+            ("OUTCOME_TIME", ""),
+            ("utcOffset.time", ""),
+            ("time_utc_plus_8", ""),
+            ("Time (GMT Standard Time)", ""),
+            ("Time (UTC+5.5)", ""),
+            ("Time (Etc/GMT+5)", ""),
             ("outcome_time", ""),
             ("mgmt_time", ""),
             ("time (ms)", ""),

@@ -25,8 +25,10 @@ const MONTHS: [&[&str]; 12] = [
 ];
 
 /// The marks of the morning, and those of the afternoon.
-const HALF_DAYS: [[&str; 7]; 2] =
-    [["AM", "am", "a.m.", "a. m.", "오전", "午前", "上午"], ["PM", "pm", "p.m.", "p. m.", "오후", "午後", "下午"]];
+const HALF_DAYS: [[&str; 11]; 2] = [
+    ["AM", "am", "a.m.", "a. m.", "a.\u{a0}m.", "A. M.", "A.\u{a0}M.", "FM", "오전", "午前", "上午"],
+    ["PM", "pm", "p.m.", "p. m.", "p.\u{a0}m.", "P. M.", "P.\u{a0}M.", "EM", "오후", "午後", "下午"],
+];
 
 /// The label of 1970 in TAI64, as daemontools and runit write it.
 const TAI64_EPOCH: i64 = (1 << 62) + 10;

@@ -24,6 +24,7 @@ pub(crate) async fn run(session: &Session, args: &LabelsArgs) -> anyhow::Result<
         None => "loki/api/v1/labels".to_owned(),
     };
     let mut response: Envelope<Vec<String>> = session.client.get(&path, params).await?;
+    session.report(&response.warnings, None);
     // A response merged from several parts is sorted only within each part.
     response.data.sort_unstable();
     let mut text = response.data.join("\n");

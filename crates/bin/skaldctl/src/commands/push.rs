@@ -34,7 +34,7 @@ use crate::{
 use preview::{Preview, zone_name};
 use pusher::Pusher;
 use streams::Streams;
-use summary::{Remark, Summary};
+use summary::{LevelSample, Remark, Summary};
 
 /// Maximum time that a line of a slow source waits for its batch to fill.
 const LINGER: Duration = Duration::from_secs(1);
@@ -111,6 +111,7 @@ struct Push<'a> {
     last_read: Instant,
     /// Those about the current file, beside its assumptions.
     remarks: Vec<Remark>,
+    levels: LevelSample,
     summary: Summary,
     /// The table of a dry run, which gets the entries in place of the server.
     preview: Option<Preview>,
@@ -140,6 +141,7 @@ impl<'a> Push<'a> {
             current: None,
             last_read: Instant::now(),
             remarks: Vec::new(),
+            levels: LevelSample::default(),
             summary: Summary::default(),
             preview: args.dry_run.then(Preview::default),
             has_entries: false,
@@ -224,6 +226,7 @@ impl<'a> Push<'a> {
 
     async fn send(&mut self, entries: Vec<Entry>) -> Result<()> {
         self.has_entries |= !entries.is_empty();
+        self.levels.add(&entries);
         if let Some(preview) = &mut self.preview {
             preview.count(&entries);
             self.pusher.show_read_bytes();
@@ -264,6 +267,7 @@ impl<'a> Push<'a> {
     /// Adds a file that is read to the summary, or to the table.
     fn report(&mut self, file: &LogFile, entries: &Entries) {
         let (mut remarks, zone) = (std::mem::take(&mut self.remarks), &self.session.zone);
+        remarks.extend(std::mem::take(&mut self.levels).remark().filter(|_| !file.is_verbatim));
         if let Some(preview) = &mut self.preview {
             return preview.end_file(&file.name, entries, &remarks, zone);
         }

@@ -1,4 +1,5 @@
-//! `copy`, between two mock servers. The first request to the source only tests that it has cursors.
+//! `copy`, between two mock servers. The first request to the source only tests that it has cursors, and the second
+//! reads its limits.
 
 use prost::Message;
 use skald_http_formats::logproto::PushRequest;
@@ -6,12 +7,13 @@ use skald_http_formats::logproto::PushRequest;
 use crate::support::{Run, Server};
 
 const HAS_CURSORS: (u16, &str) = (400, "cursor must be `new` or that of the previous page");
+const LIMITS: (u16, &str) = (200, "demote_labels: {metadata: [pod]}");
 const FIRST: (u16, &str) = (
     200,
     r#"{"data":{"result":[{"stream":{"a":"b"},"values":[["1700000000000000001","one \\ufffd",{"structuredMetadata":{"m":"1"},"parsed":{"p":"2"}}]]}],"cursor":"7"}}"#,
 );
 const LAST: (u16, &str) =
-    (200, r#"{"data":{"result":[{"stream":{"a":"c"},"values":[["1700000002000000000","two",{}]]}]}}"#);
+    (200, r#"{"data":{"result":[{"stream":{"a":"c","pod":"p"},"values":[["1700000002000000000","two",{}]]}]}}"#);
 const STORED: (u16, &str) = (204, "");
 
 async fn copy(source: &Server, target: &Server, folder: &tempfile::TempDir) -> Run {
@@ -42,9 +44,9 @@ fn lines(target: &Server) -> Vec<String> {
 #[tokio::test]
 async fn a_copy_waits_at_429_and_resumes_with_the_page_that_failed() {
     const ONE: &str = r#"{a="b"} 2023-11-14T22:13:20.000000001Z one \ufffd m=1"#;
-    const TWO: &str = r#"{a="c"} 2023-11-14T22:13:22Z two"#;
+    const TWO: &str = r#"{a="c"} 2023-11-14T22:13:22Z two pod=p"#;
     let folder = tempfile::tempdir().unwrap();
-    let source = Server::start([HAS_CURSORS, FIRST, LAST, HAS_CURSORS, LAST]).await;
+    let source = Server::start([HAS_CURSORS, LIMITS, FIRST, LAST, HAS_CURSORS, LIMITS, LAST]).await;
     let target = Server::start([(429, "slow down"), STORED, (401, "who"), STORED]).await;
     let stopped = copy(&source, &target, &folder).await;
     assert!(
@@ -55,7 +57,7 @@ async fn a_copy_waits_at_429_and_resumes_with_the_page_that_failed() {
     let resumed = copy(&source, &target, &folder).await;
     assert!(resumed.code == Some(0) && resumed.stderr.contains("sent 2 lines"), "{}", resumed.stderr);
     assert_eq!(lines(&target), [ONE, ONE, TWO, TWO]);
-    assert!(source.received()[4].uri.contains("cursor=7"));
+    assert!(source.received()[6].uri.contains("cursor=7"));
     assert!(folder.path().read_dir().unwrap().next().is_none());
 }
 
@@ -65,11 +67,13 @@ async fn whatever_may_be_missing_is_reported() {
         format!(r#"{{"data":{{"result":[]}},"warnings":["{} of today"]}}"#, skald_http_formats::MAY_LACK_LINES);
     let invalid = r#"{"data":{"result":[{"stream":{"a":"c"},"values":[["1700000002000000000","\ufffd",{}]]}]}}"#;
     for (pages, answer, expect) in [
-        ([HAS_CURSORS, LAST], (400, "too old"), "too old\n  {a=\"c\"}: 1 line from 2023-11-14T22:13:22"),
-        ([HAS_CURSORS, LAST], (260, ""), "blocks this tenant's pushes"),
-        ([HAS_CURSORS, (200, lacking.leak())], STORED, "the source has warned that it may lack lines"),
-        ([HAS_CURSORS, (200, invalid)], STORED, "invalid UTF-8 was replaced in 1 line"),
-        ([LAST, LAST], STORED, "the source must be Skald"),
+        ([HAS_CURSORS, LIMITS, LAST], (400, "too old"), "too old\n  {a=\"c\"}: 1 line from 2023-11-14T22:13:22"),
+        ([HAS_CURSORS, (404, ""), LAST], (413, "too large"), "too large\n  {a=\"c\", pod=\"p\"}: 1 line"),
+        ([HAS_CURSORS, LIMITS, LAST], (302, ""), "302 Found (a redirect"),
+        ([HAS_CURSORS, LIMITS, LAST], (260, ""), "blocks this tenant's pushes"),
+        ([HAS_CURSORS, LIMITS, (200, lacking.leak())], STORED, "the source has warned that it may lack lines"),
+        ([HAS_CURSORS, LIMITS, (200, invalid)], STORED, "invalid UTF-8 was replaced in 1 line"),
+        ([LAST, LAST, LAST], STORED, "the source must be Skald"),
     ] {
         let (source, target) = (Server::start(pages).await, Server::start([answer]).await);
         let run = copy(&source, &target, &tempfile::tempdir().unwrap()).await;

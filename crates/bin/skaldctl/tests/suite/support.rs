@@ -73,6 +73,7 @@ impl Server {
                 Response::builder()
                     .status(status)
                     .header("retry-after", "0")
+                    .header("location", "/login")
                     .body(axum::body::Body::from(text))
                     .unwrap()
             }

@@ -23,6 +23,11 @@ const RANGE: &str = "\0range ";
 const GAP: char = '\u{1}';
 const GAP_REGEX: &str = r"[\w.-]*\d[\w.-]*";
 
+/// Stands for the rest of a long value, such as a stack trace.
+const REST: char = '\u{2}';
+
+/// A template ends at the first sign behind this many bytes, and must not exceed the second limit before it.
+const TEMPLATE_BYTES: usize = 256;
 const TEMPLATE_BYTES_MAX: usize = 512;
 
 /// The limits of the buckets within a power of ten, in tenths. They are round, because they appear in filters.
@@ -83,9 +88,9 @@ pub(super) fn bucket(value: &str) -> Option<u32> {
 }
 
 /// Writes the key of the template of `value` to `key`. Returns false if it has none. Words with digits become gaps, and
-/// the template of a path leaves out the query string.
+/// the template of a path or a URL leaves out the query string.
 pub(super) fn template(value: &str, key: &mut String) -> bool {
-    let is_path = value.starts_with('/');
+    let is_path = is_path(value);
     let mut rest = if is_path { value.split('?').next().unwrap_or(value) } else { value };
     if !is_path && !value.bytes().any(|byte| byte.is_ascii_digit()) {
         return false;
@@ -97,14 +102,21 @@ pub(super) fn template(value: &str, key: &mut String) -> bool {
         let (run, after) = rest.split_at(rest.bytes().take_while(|byte| is_word(*byte) == is_word(first)).count());
         if is_word(first) && run.bytes().any(|byte| byte.is_ascii_digit()) {
             key.push(GAP);
-        } else if key.len() + run.len() > TEMPLATE_BYTES_MAX || run.contains(GAP) {
+        } else if !is_word(first) && key.len() >= TEMPLATE_BYTES && !run.starts_with([GAP, REST]) {
+            key.extend(run.chars().take(1).chain([REST]));
+            break;
+        } else if key.len() + run.len() > TEMPLATE_BYTES_MAX || run.contains([GAP, REST]) {
             return false;
         } else {
             key.push_str(run);
         }
         rest = after;
     }
-    is_path || key[TEMPLATE.len()..].contains(char::is_alphabetic)
+    is_path || key.contains(GAP) && key[TEMPLATE.len()..].contains(char::is_alphabetic)
+}
+
+fn is_path(value: &str) -> bool {
+    ["/", "http://", "https://"].iter().any(|start| value.starts_with(start))
 }
 
 /// Returns the range of buckets that the selected lines exceed the baseline in most, and the number of ranges that it was
@@ -183,7 +195,7 @@ impl<'k> Derived<'k> {
     /// Returns it as users read it.
     pub fn text(&self) -> String {
         match self {
-            Self::Template(text) => text.replace(GAP, "<_>"),
+            Self::Template(text) => text.replace([GAP, REST], "<_>"),
             Self::Range(range) => match limits(range) {
                 (Some(from), Some(to)) => format!("{from} to under {to}"),
                 (Some(from), None) => format!("{from} or more"),
@@ -196,10 +208,14 @@ impl<'k> Derived<'k> {
     pub fn filter(&self, label: &str) -> String {
         match self {
             Self::Template(text) => {
-                let escaped = |c: char| if r"\.+*?()|[]{}^$".contains(c) { format!("\\{c}") } else { c.to_string() };
-                let regex: String =
-                    text.chars().map(|c| if c == GAP { GAP_REGEX.to_owned() } else { escaped(c) }).collect();
-                let regex = if text.starts_with('/') { regex + r"(\?(?s:.*))?" } else { regex };
+                let escaped = |c: char| match c {
+                    GAP => GAP_REGEX.to_owned(),
+                    REST => "(?s:.*)".to_owned(),
+                    _ if r"\.+*?()|[]{}^$".contains(c) => format!("\\{c}"),
+                    _ => c.to_string(),
+                };
+                let regex: String = text.chars().map(escaped).collect();
+                let regex = if is_path(text) { regex + r"(\?(?s:.*))?" } else { regex };
                 let is_raw = !regex.contains(|c: char| c == '`' || c.is_control());
                 format!("| {label}=~{}", if is_raw { format!("`{regex}`") } else { quote(&regex) })
             }
@@ -229,6 +245,9 @@ mod tests {
         for (value, expect) in [
             ("/news/17/show?id=3", "/news/<_>/show"),
             ("/about", "/about"),
+            ("https://a.example/item/7?ref=mail", "https://a.example/item/<_>"),
+            (&format!("job 7 {}: at line 9", "x".repeat(300)), &*format!("job <_> {}:<_>", "x".repeat(300))),
+            (&format!("job {}: at line 9", "x".repeat(300)), ""),
             ("job é12 took 1.5s: ok", "job é<_> took <_>: ok"),
             ("no digits", ""),
             ("10.0.0.1:80", ""),

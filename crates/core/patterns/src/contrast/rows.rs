@@ -12,9 +12,6 @@ use super::{Derived, Lines, ValueLines, causes::is_level_or_message, gap};
 /// The field of the patterns of whole lines, named as in LogQL's templates.
 pub const LINE: &str = "__line__";
 
-/// Most values in one row.
-const SHARED_MAX: usize = 12;
-
 /// Last words of the names of a request's outcome.
 const OUTCOMES: [&str; 13] = [
     "status",
@@ -74,7 +71,7 @@ pub fn rows(
         (!is_rise(found), is_rise(found) && is_symptom(found), Reverse(gap(found.lines, totals).abs()))
     });
     let place = values.iter().position(|found| is_rise(found) && coincides(found.lines, totals));
-    let (mut shared, others): (Vec<_>, Vec<_>) =
+    let (shared, others): (Vec<_>, Vec<_>) =
         values.into_iter().partition(|found| is_rise(found) && coincides(found.lines, totals));
     let has_other_cause = others.first().is_some_and(|first| is_rise(first) && !is_symptom(first));
     let mut rows: Vec<_> = others.into_iter().take(limit).map(|found| vec![found]).collect();
@@ -83,7 +80,6 @@ pub fn rows(
         if has_other_cause && 2 * shared.iter().filter(|found| is_symptom(found)).count() > shared.len() {
             place = place.max(1);
         }
-        shared.truncate(SHARED_MAX);
         rows.insert(place.min(limit - 1).min(rows.len()), shared);
     }
     rows.truncate(limit);

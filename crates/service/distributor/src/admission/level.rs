@@ -16,6 +16,8 @@ mod numbered;
 #[cfg(test)]
 mod tests;
 
+use std::sync::LazyLock;
+
 use skald_http_formats::{journal::MESSAGE, push::Origin};
 use skald_limits::Limits;
 use skald_model::{
@@ -206,6 +208,12 @@ impl<'n> LevelDetector<'n> {
             && (self.names.iter().any(|name| name.len() == key.len() && name.as_bytes().eq_ignore_ascii_case(key))
                 || FIELDS.iter().any(|name| name.as_bytes() == key))
     }
+}
+
+/// Returns whether the default settings find a level in `line`.
+pub fn has_level(line: &[u8]) -> bool {
+    static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| Limits::default().log_level_fields);
+    LevelDetector::new(&NAMES, Origin::Lines).of_line(line) != UNKNOWN
 }
 
 /// Level of an OpenTelemetry severity number. Each level spans four numbers.

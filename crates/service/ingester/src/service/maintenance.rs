@@ -52,7 +52,9 @@ impl Ingester {
             let must_freeze = replication.take_freeze_request();
             if let Some(first_ns) = self.shared.tables.active().first_insert_ns() {
                 let old = Duration::from_nanos(now_ns.abs_diff(first_ns)) >= self.shared.settings.memtable_age;
-                if old || must_freeze || replication.may_be_last_replica(arrived_ms(first_ns), millis(now_ns)) {
+                let is_awaited = arrived_ms(first_ns) == 0 && self.shared.tenant_list.is_awaited();
+                let may_be_last = replication.may_be_last_replica(arrived_ms(first_ns), millis(now_ns));
+                if old || must_freeze || is_awaited || may_be_last {
                     self.shared.freeze().await;
                 }
             }

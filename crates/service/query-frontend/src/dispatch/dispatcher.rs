@@ -101,7 +101,9 @@ impl Dispatcher {
     /// If the task fails or cannot be run.
     pub(crate) async fn run<T: TaskKind>(&self, request: &RequestContext, task: T) -> Result<Done<T>, QueryError> {
         let sources = request.scope.sources();
-        if let [only] = sources {
+        if let [only] = sources
+            && !request.scope.is_multi_tenant()
+        {
             return match only.bound.is_open() {
                 true => self.send(request, only, task).await,
                 false => self.run_for(request, 0, task).await?.map(|(_, done)| done).ok_or_else(unexpected_outcome),

@@ -238,10 +238,12 @@ fn report(query: &LogExpr, found: Candidates, text: &TextValues, limit: usize) -
         }
         Finding { value, kind, filter }
     };
-    result.rows = found.rows(limit).into_iter().map(|row| row.into_iter().map(finding).collect()).collect();
+    let rows = found.rows(limit);
+    let arrays = found.unlisted_arrays(&Vec::from_iter(rows.iter().flatten().map(|value| &*value.field)));
+    result.rows = rows.into_iter().map(|row| row.into_iter().map(finding).collect()).collect();
     result.warnings.extend(found.lacks_derived.then(|| NOT_DERIVED.to_owned()));
     result.warnings.extend(text.is_partial.then(|| MANY_MESSAGES.to_owned()));
-    result.skipped = found.skipped.into_iter().collect();
+    result.skipped = found.skipped.union(&arrays).cloned().collect();
     if found.lacks_fields || !result.skipped.is_empty() {
         result.warnings.push("some values were too many or too long to compare, so more may differ".to_owned());
     }

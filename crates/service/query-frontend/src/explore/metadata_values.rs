@@ -10,8 +10,8 @@
 use std::{collections::BTreeSet, num::NonZeroU64};
 
 use futures::future::try_join_all;
-use skald_logql::demoted::Listing;
-use skald_model::{Direction, StreamRange, TimeRange, WINDOW_NS};
+use skald_logql::{demoted::Listing, nameable};
+use skald_model::{Direction, ErrorCode, StreamRange, TimeRange, WINDOW_NS};
 use skald_wire::task::{LeafTask, MetricTask, TooLarge, requested_range};
 
 use crate::{
@@ -76,6 +76,10 @@ pub(super) async fn list_metadata_values(
                     unread.extend(smaller);
                     at_once = 1;
                 }
+                Read::Refused(part) => {
+                    unread.push(part);
+                    tasks = TASKS_MAX;
+                }
             }
         }
     }
@@ -97,6 +101,8 @@ enum Read {
     Values(Vec<String>),
     /// The part was too large. These replace it, oldest first.
     Divided(Vec<Part>),
+    /// The tenant's read limit is reached.
+    Refused(Part),
 }
 
 async fn read(
@@ -108,15 +114,20 @@ async fn read(
 ) -> Result<Read, QueryError> {
     let (from, to) = part.range;
     let length_ms = to.0.abs_diff(from.0).div_ceil(MILLISECOND_NS as u64).max(1);
-    // One series more than a list may have shows the cut, and another stands for the lines without a value.
-    let query = format!("topk({}, sum by ({name}) (count_over_time({selector}\n[{length_ms}ms])))", VALUES_MAX + 2);
+    let (name, copy) = nameable(name);
+    let stage = copy.map(|stage| stage.to_string()).unwrap_or_default();
+    let mut query = format!("sum by ({name}) (count_over_time({selector}\n{stage}[{length_ms}ms]))");
+    // The results of several tenants can be joined only if they are sums.
+    if !request.scope.is_multi_tenant() {
+        // One series more than a list may have shows the cut, and another stands for the lines without a value.
+        query = format!("topk({}, {query})", VALUES_MAX + 2);
+    }
     let at = to.0.saturating_sub(1);
     let can_be_split = length_ms > 1;
     let bytes_max = (part.has_read_limit && can_be_split).then_some(TASK_BYTES_MAX);
     let metric = MetricTask { bytes_max, divisible: bytes_max.is_some(), ..MetricTask::new(query, at, at, 0) };
     let size = match dispatcher.run(request, LeafTask { metric, streams: part.streams.clone(), kept: None }).await {
         Ok((Limited::Complete(outcome), _)) => {
-            let name = name.to_owned();
             let values = move || {
                 let labels = outcome.series.iter().map(|series| label_set(&series.labels));
                 let labels = labels.collect::<Result<Vec<_>, _>>()?;
@@ -126,6 +137,7 @@ async fn read(
         }
         Ok((Limited::TooLarge(size), _)) => Some(size),
         Err(error) if error.is_memory_limit() && can_be_split => None,
+        Err(error) if error.code == ErrorCode::QueryLimit => return Ok(Read::Refused(part)),
         Err(error) => return Err(error),
     };
     Ok(Read::Divided(divide(part, size)))

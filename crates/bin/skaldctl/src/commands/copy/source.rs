@@ -75,6 +75,8 @@ struct Categories {
 pub(super) struct Source {
     client: Client,
     query: String,
+    /// The metadata that the server returns as labels.
+    metadata_names: Vec<String>,
     lines: usize,
     /// These shrink when the server refuses them.
     lines_max: usize,
@@ -108,7 +110,8 @@ impl Source {
             Err(error) => return Err(error.context("the source")),
         }
         let (client, query) = (Client::new(&args)?, query.to_owned());
-        Ok(Self { client, query, lines: LINES_INITIAL, lines_max: LINES_MAX, span_ns: SPAN_NS })
+        let metadata_names = metadata_names(&client).await.context("the source")?;
+        Ok(Self { client, query, metadata_names, lines: LINES_INITIAL, lines_max: LINES_MAX, span_ns: SPAN_NS })
     }
 
     /// Returns the page at `position`, or `None` at `end_ns`.
@@ -127,7 +130,7 @@ impl Source {
             ];
             let error = match self.client.get_bytes(PATH, params).await {
                 Ok(body) => {
-                    let page = parse(&body, start_ns, until_ns)?;
+                    let page = parse(&body, start_ns, until_ns, &self.metadata_names)?;
                     let count: usize = page.streams.values().map(Vec::len).sum();
                     if count > 0 {
                         self.lines = (count * PAGE_BYTES / body.len()).min(self.lines * 4).clamp(1, self.lines_max);
@@ -149,15 +152,34 @@ impl Source {
     }
 }
 
-fn parse(body: &[u8], start_ns: i64, until_ns: i64) -> anyhow::Result<Page> {
+/// Returns the tenant's `demote_labels.metadata`. As labels, each of their values would be a stream in the target.
+async fn metadata_names(client: &Client) -> anyhow::Result<Vec<String>> {
+    let limits = match client.get_bytes("config/tenant/v1/limits", Vec::new()).await {
+        // Releases without the route do not have the setting either.
+        Err(error) if error.downcast_ref::<ServerError>().is_some_and(|it| it.status == StatusCode::NOT_FOUND) => {
+            return Ok(Vec::new());
+        }
+        answer => answer?,
+    };
+    let limits: serde_json::Value = yaml_serde::from_slice(&limits).context("the answer is not a list of limits")?;
+    let names = limits["demote_labels"]["metadata"].as_array().into_iter().flatten();
+    Ok(names.filter_map(|name| name.as_str().map(str::to_owned)).collect())
+}
+
+fn parse(body: &[u8], start_ns: i64, until_ns: i64, metadata_names: &[String]) -> anyhow::Result<Page> {
     let Envelope { data: Data { result, cursor }, warnings } =
         serde_json::from_slice(body).context("the answer is not a page of lines")?;
     let has_replacements = has_escaped_replacement(body);
     let (mut streams, mut changed, mut newest) = (BTreeMap::<_, Vec<_>>::new(), Vec::new(), start_ns);
-    for Stream { stream, values } in result {
+    for Stream { mut stream, values } in result {
+        // A stream needs a label.
+        let may_move = stream.keys().any(|name| !metadata_names.contains(name));
+        let moved: Vec<_> =
+            metadata_names.iter().filter(|_| may_move).filter_map(|name| stream.remove_entry(name)).collect();
         let labels = Labels::from_pairs(stream).to_string();
         let lines = streams.entry(labels.clone()).or_default();
-        for Entry(timestamp, text, Categories { structured_metadata: metadata }) in values {
+        for Entry(timestamp, text, Categories { structured_metadata: mut metadata }) in values {
+            metadata.extend(moved.iter().cloned());
             let timestamp = timestamp.parse().with_context(|| format!("{timestamp:?} is no timestamp"))?;
             if has_replacements && metadata.values().chain([&text]).any(|text| text.contains('\u{fffd}')) {
                 changed.push((labels.clone(), timestamp));

@@ -1,8 +1,8 @@
 //! The remarks at the end of a push: one line for each kind, however many files it concerns.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
-use skald_files::{Assumption, LeftOut, Reason};
+use skald_files::{Assumption, Entry, LeftOut, Reason};
 
 use crate::table::counted;
 
@@ -90,6 +90,33 @@ impl Remark {
 
     fn advice(&self) -> String {
         self.advice.map(|advice| format!("; {advice}")).unwrap_or_default()
+    }
+}
+
+/// The first entries of a file, which show whether a search by level would miss it.
+#[derive(Default)]
+pub(super) struct LevelSample {
+    entries: usize,
+    without_level: usize,
+}
+
+impl LevelSample {
+    /// Fewer entries than the first number say little.
+    const ENTRIES: RangeInclusive<usize> = 10..=500;
+
+    pub(super) fn add(&mut self, entries: &[Entry]) {
+        for entry in entries.iter().take(Self::ENTRIES.end() - self.entries) {
+            self.entries += 1;
+            // An access log has a status in place of a level.
+            let lacks_level = !skald_distributor::has_level(entry.text.as_bytes()) && !entry.text.contains(" HTTP/");
+            self.without_level += usize::from(lacks_level);
+        }
+    }
+
+    pub(super) fn remark(self) -> Option<Remark> {
+        let (kind, advice) = ("no level is recognised in most lines", Some("a search by level misses them"));
+        let is_lacking = Self::ENTRIES.contains(&self.entries) && 2 * self.without_level > self.entries;
+        is_lacking.then_some(Remark { is_warning: false, kind, detail: None, advice })
     }
 }
 

@@ -11,15 +11,21 @@ pub(super) fn find(line: &[u8]) -> Option<&'static str> {
     let level = match line.first()? {
         b'{' => return mongodb(line).or_else(|| nextcloud(line)),
         b'(' => return qbittorrent(line),
+        b'!' => return eclipse(line),
         b'[' => {
             let known = celery(line).or_else(|| redis(line)).or_else(|| jupyter(line));
+            let known = known.or_else(|| xorg(line)).or_else(|| samba(line)).or_else(|| websphere(line));
             return known.or_else(|| letter_after_time(line)).or_else(|| letter_after_source(line));
         }
         b'0'..=b'9' => {
             let known = redis(line).or_else(|| letter_after_time(line)).or_else(|| java::of_tomcat(line));
-            known.or_else(|| snapper(line)).or_else(|| zoneminder(line)).or_else(|| letter_after_source(line))
+            let known = known.or_else(|| snapper(line)).or_else(|| zoneminder(line)).or_else(|| stunnel(line));
+            known.or_else(|| letter_after_source(line))
         }
-        b'A'..=b'Z' => klog(line).or_else(|| brief_logcat(line)).or_else(|| java::at_start(line)),
+        b'A'..=b'Z' => {
+            klog(line).or_else(|| brief_logcat(line)).or_else(|| cups(line)).or_else(|| java::at_start(line))
+        }
+        b'd' => cups(line),
         0x80.. => java::at_start(line),
         _ => None,
     };
@@ -53,7 +59,8 @@ fn mongodb(line: &[u8]) -> Option<&'static str> {
 /// `{"reqId":"…","level":3,…`, on a scale of its own.
 fn nextcloud(line: &[u8]) -> Option<&'static str> {
     let id = line.strip_prefix(br#"{"reqId":""#)?;
-    let [digit, b',', ..] = skip(id, |byte| byte != b'"').strip_prefix(br#"","level":"#)? else { return None };
+    let (digit, rest) = skip(id, |byte| byte != b'"').strip_prefix(br#"","level":"#)?.split_first()?;
+    skip(rest.strip_prefix(br#","time":""#)?, |byte| byte != b'"').strip_prefix(br#"","remoteAddr":"#)?;
     ["debug", "info", "warn", "error", "fatal"].get(usize::from(digit.wrapping_sub(b'0'))).copied()
 }
 
@@ -88,6 +95,67 @@ fn zoneminder(line: &[u8]) -> Option<&'static str> {
     of_three_letters(skip(pid, |byte| byte.is_ascii_digit()).strip_prefix(b"].")?.first_chunk()?)
 }
 
+/// `E [01/Mar/2026:12:00:00 +0000] text`
+fn cups(line: &[u8]) -> Option<&'static str> {
+    let (letter, rest) = line.split_first()?;
+    after_shape(after_shape(rest, b" [##/")?.get("Mar".len()..)?, b"/####:##:")?;
+    match letter {
+        b'X' | b'A' => Some("critical"),
+        b'N' => Some("info"),
+        _ => of_bracketed(letter.to_ascii_uppercase()),
+    }
+}
+
+/// `[    44.946] (EE) text`
+fn xorg(line: &[u8]) -> Option<&'static str> {
+    match skip(&line[1..], |byte| matches!(byte, b' ' | b'.' | b'0'..=b'9')).strip_prefix(b"] (")?.first_chunk()? {
+        b"EE)" => Some("error"),
+        b"WW)" => Some("warn"),
+        b"II)" | b"--)" | b"**)" | b"==)" | b"++)" | b"!!)" => Some("info"),
+        _ => None,
+    }
+}
+
+/// `[2026/03/01 12:00:00.123456,  0] file.c:7(function)`, on a scale of its own.
+fn samba(line: &[u8]) -> Option<&'static str> {
+    let time = after_shape(line, b"[####/##/## ##:##:##")?;
+    match after_shape(time, b".######").unwrap_or(time).strip_prefix(b",")?.trim_ascii_start() {
+        [b'0', b']' | b',', ..] => Some("error"),
+        [b'1', b']' | b',', ..] => Some("warn"),
+        [b'2'..=b'5', b']' | b',', ..] => Some("info"),
+        [b'6'..=b'9', b']' | b',', ..] | [b'1', b'0', b']' | b',', ..] => Some("debug"),
+        _ => None,
+    }
+}
+
+/// `[3/1/26 12:00:00:123 UTC] 00000031 com.example.Class E text`
+fn websphere(line: &[u8]) -> Option<&'static str> {
+    let (thread, rest) = skip(line, |byte| byte != b']').strip_prefix(b"] ")?.split_first_chunk::<8>()?;
+    (line[1].is_ascii_digit() && thread[0] == b'0' && thread.iter().all(u8::is_ascii_hexdigit)).then_some(())?;
+    match skip(rest.strip_prefix(b" ")?, |byte| byte != b' ').trim_ascii_start() {
+        [b'A', b' ', ..] => Some("info"),
+        [letter @ (b'I' | b'W' | b'E' | b'F'), b' ', ..] => of_letter(*letter),
+        _ => None,
+    }
+}
+
+/// `2026.03.01 12:00:00 LOG3[7]: text`, with syslog's severity.
+fn stunnel(line: &[u8]) -> Option<&'static str> {
+    let [digit, b'[', ..] = after_shape(line, b"####.##.## ##:##:## LOG")? else { return None };
+    of_syslog(digit.wrapping_sub(b'0'))
+}
+
+/// `!ENTRY org.eclipse.ui 4 0 2026-03-01 12:00:00.123`
+fn eclipse(line: &[u8]) -> Option<&'static str> {
+    let plugin = line.strip_prefix(b"!ENTRY ").or_else(|| after_shape(line, b"!SUBENTRY # "))?;
+    match skip(plugin, |byte| byte != b' ').first_chunk()? {
+        b" 4 " => Some("error"),
+        b" 2 " => Some("warn"),
+        b" 0 " | b" 1 " => Some("info"),
+        _ => None,
+    }
+}
+
 fn of_three_letters(name: &[u8; 3]) -> Option<&'static str> {
     match name {
         b"DEB" | [b'D', b'B', b'1'..=b'9'] => Some("debug"),
@@ -109,12 +177,16 @@ fn letter_after_source(line: &[u8]) -> Option<&'static str> {
     let source = skip(after_seconds, |byte| byte.is_ascii_digit() || b".,+-:Z] ".contains(&byte));
     // In `Press [E] to exit`, the word before the letter is no source.
     let is_source = match source.trim_ascii_end() {
-        [] | b"HTTPRequest" => true,
-        [b'[', .., b']'] => true,
+        b"HTTPRequest" => true,
+        [b'[', name @ .., b']'] => !name.contains(&b']'),
         name @ [.., b')' | b':' | b'0'..=b'9'] => !name.contains(&b' ') && name.contains(&b':'),
         _ => false,
     };
-    (is_source && keyword::find(before).is_none()).then_some(level)
+    // A level word next to the letter shows that the letter is something else, such as a thread.
+    let next = line[end + 1..].strip_prefix(b" ")?.split(|byte| *byte == b' ').next()?;
+    let is_level =
+        next.starts_with(b"level=") || !next.iter().any(u8::is_ascii_lowercase) && keyword::find(next).is_some();
+    (is_source && !is_level && keyword::find(before).is_none()).then_some(level)
 }
 
 fn of_bracketed(letter: u8) -> Option<&'static str> {

@@ -8,7 +8,7 @@
 //! 심각: no stock
 //! ```
 
-use super::{headers::after_shape, keyword, normalise};
+use super::{headers::after_shape, normalise};
 
 /// Limit on the first line of the default format, which has the time, the class and the method.
 const FIRST_LINE_BYTES_MAX: usize = 256;
@@ -23,11 +23,12 @@ pub(super) fn at_start(line: &[u8]) -> Option<&'static str> {
 /// Returns the level that begins the second line of a record in the default format.
 pub(super) fn on_second_line(record: &[u8]) -> Option<&'static str> {
     let (first, rest) = record.split_at(memchr::memchr(b'\n', &record[..record.len().min(FIRST_LINE_BYTES_MAX)])?);
-    let name = name_before(&rest[1..], b':').filter(|name| !name.iter().any(u8::is_ascii_lowercase))?;
-    let level = translated(name).or_else(|| normalise(name))?;
-    // A line with a level of its own is the header of another logger, and the second line is part of its message.
-    let has_time = (0..first.len()).any(|at| after_shape(&first[at..], b"#:##:## ").is_some());
-    (has_time && keyword::find(first).is_none()).then_some(level)
+    let name = name_before(&rest[1..], b':')?;
+    let is_english = matches!(name, b"SEVERE" | b"WARNING" | b"INFO" | b"FINE" | b"FINER" | b"FINEST");
+    let level = if is_english { normalise(name) } else { translated(name) }?;
+    let time = (0..first.len()).find_map(|at| after_shape(&first[at..], b" ##, #### "))?;
+    // The time, the half of the day, the class and the method, whose name is often a level.
+    (time.split(|byte| *byte == b' ').count() <= 5).then_some(level)
 }
 
 /// Tomcat: `04-Jan-2027 15:00:00.123 심각 [main] org.example.Shop.pay no stock`

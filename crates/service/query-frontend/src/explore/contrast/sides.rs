@@ -63,6 +63,15 @@ impl Candidates {
         contrast::rows(self.listed(ARRANGED_MAX), self.totals, limit, |field| self.symptoms.contains(field))
     }
 
+    /// Returns the arrays whose templates or ranges differ. No filter selects their lines, so they have no row.
+    pub(super) fn unlisted_arrays(&self, listed: &[&str]) -> BTreeSet<String> {
+        let is_unlisted = |found: &&ValueLines| {
+            Derived::of(&found.value).is_some() && self.is_array(&found.field) && !listed.contains(&&*found.field)
+        };
+        let derived = self.exact.iter().filter(is_unlisted).cloned().collect();
+        contrast::differing(derived, self.totals, self.compared).into_iter().map(|found| found.field).collect()
+    }
+
     fn ranked(&self, limit: usize) -> Vec<ValueLines> {
         self.rows(limit).into_iter().flatten().collect()
     }

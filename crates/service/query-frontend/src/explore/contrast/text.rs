@@ -34,7 +34,7 @@ const EXAMPLES: usize = 1000;
 const PATTERNS_MAX: usize = 60;
 
 /// Number of the newest lines that show the form of the header.
-const NEWEST: u64 = 20;
+const NEWEST: u64 = 100;
 
 /// Limit on the pairs of a host and a program.
 const SOURCES_MAX: u32 = 100_000;
@@ -169,7 +169,7 @@ async fn count_patterns(
     Ok((0..patterns.len()).map(|index| sum(index).round() as u64).collect())
 }
 
-/// Returns the header that most of some lines have, and a pattern for the host and the program of the first.
+/// Returns the header that a quarter of some lines have, and a pattern for the host and the program of the first.
 fn header_of(lines: &[LogEntries]) -> Option<([&'static str; 3], String)> {
     static REGEXES: LazyLock<[Regex; 2]> = LazyLock::new(|| {
         HEADERS.map(|[start, between, end]| {
@@ -180,7 +180,7 @@ fn header_of(lines: &[LogEntries]) -> Option<([&'static str; 3], String)> {
     let is_common = |regex: &Regex| {
         // Other loggers write a level and their own name behind the time.
         let hosts = lines().filter_map(|entry| regex.captures(entry.line())?.get(1));
-        2 * hosts.filter(|host| level::named(host.as_bytes()).is_none()).count() > lines().count()
+        4 * hosts.filter(|host| level::named(host.as_bytes()).is_none()).count() > lines().count()
     };
     let index = REGEXES.iter().position(is_common)?;
     let first = lines().find_map(|entry| REGEXES[index].captures(entry.line()))?;

@@ -23,9 +23,11 @@ const DRILLDOWN_LIMITS: [&str; 13] = [
     "retention_period",
 ];
 
-/// Further limits on `/config/tenant/v1/limits`: the numbers by which a push or a rule is refused.
-const OTHER_LIMITS: [&str; 19] = [
+/// Further limits on `/config/tenant/v1/limits`: the numbers by which a push or a rule is refused, and the metadata that
+/// `skaldctl copy` must tell from labels.
+const OTHER_LIMITS: [&str; 20] = [
     "creation_grace_period",
+    "demote_labels",
     "ingestion_burst_size_mb",
     "ingestion_rate_mb",
     "max_concurrent_tail_requests",
