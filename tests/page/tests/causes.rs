@@ -64,7 +64,13 @@ async fn from_the_example_to_its_cause_and_to_an_alert_with_its_lines() -> Resul
     browser.click("#compare", "Contrast").await?;
     browser.shows("#contrast p", "300 lines here, 1\u{202f}987 other lines of checkout").await?;
     let rows = browser.value(ROWS).await?;
-    ensure!(rows == json!(["version=2.4.1", "detected_level=error", "msg=payment failed"]), "{rows}");
+    ensure!(
+        rows == json!([
+            "version=2.4.1",
+            "detected_level=error\nThe same lines have:\nmsg payment failed\n300 here, 0 there"
+        ]),
+        "{rows}"
+    );
 
     // Neither Grafana's variables nor a template may change the text of a search.
     let search = r#"payment failed -"$__range {{ $value }}""#;

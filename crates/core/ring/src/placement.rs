@@ -9,8 +9,7 @@
 //! Two instances can have the same token if a data directory was copied. [`seeds`] resolves this deterministically: the
 //! instance that registered first keeps the token.
 
-use crate::{Instance, Member, State};
-use smallvec::SmallVec;
+use crate::{Instance, State};
 use std::{collections::HashMap, sync::Arc};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -80,33 +79,4 @@ pub(crate) fn jump(mut key: u64, count: usize) -> usize {
         next = ((bucket + 1) << 31) / ((key >> 33) + 1);
     }
     bucket as usize
-}
-
-/// The highest scores so far, best first, at most `limit`, and one per zone if wanted.
-pub(crate) struct Best<'a>(SmallVec<[(u64, &'a Member); 6]>, usize);
-
-impl<'a> Best<'a> {
-    pub(crate) fn new(limit: usize) -> Self {
-        Self(SmallVec::new(), limit)
-    }
-
-    pub(crate) fn members(self) -> impl Iterator<Item = &'a Member> {
-        self.0.into_iter().map(|(_, member)| member)
-    }
-
-    pub(crate) fn offer(&mut self, score: u64, member: &'a Member, one_per_zone: bool) {
-        let Self(kept, limit) = self;
-        if kept.len() == *limit && kept.last().is_none_or(|last| score <= last.0) {
-            return;
-        }
-        if one_per_zone && let Some(same) = kept.iter().position(|k| k.1.zone == member.zone) {
-            if kept[same].0 >= score {
-                return;
-            }
-            kept.remove(same);
-        }
-        let at = kept.iter().position(|k| k.0 < score).unwrap_or(kept.len());
-        kept.insert(at, (score, member));
-        kept.truncate(*limit);
-    }
 }

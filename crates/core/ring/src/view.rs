@@ -11,7 +11,7 @@
 
 use crate::{
     Instance, RingConfig, Rings, State,
-    placement::{Best, score, seeds, spread},
+    placement::{score, seeds, spread},
 };
 use skald_model::{CommitVector, LogPosition};
 use smallvec::SmallVec;
@@ -223,4 +223,33 @@ fn mark_losses(members: &mut [Member], forgotten: &mut [Member], timeout_ms: u64
         }
     }
     flush_up_to_ms
+}
+
+/// The highest scores so far, best first, at most `limit`, and one per zone if wanted.
+pub(crate) struct Best<'a>(SmallVec<[(u64, &'a Member); 6]>, usize);
+
+impl<'a> Best<'a> {
+    pub(crate) fn new(limit: usize) -> Self {
+        Self(SmallVec::new(), limit)
+    }
+
+    pub(crate) fn members(self) -> impl Iterator<Item = &'a Member> {
+        self.0.into_iter().map(|(_, member)| member)
+    }
+
+    pub(crate) fn offer(&mut self, score: u64, member: &'a Member, one_per_zone: bool) {
+        let Self(kept, limit) = self;
+        if kept.len() == *limit && kept.last().is_none_or(|last| score <= last.0) {
+            return;
+        }
+        if one_per_zone && let Some(same) = kept.iter().position(|k| k.1.zone == member.zone) {
+            if kept[same].0 >= score {
+                return;
+            }
+            kept.remove(same);
+        }
+        let at = kept.iter().position(|k| k.0 < score).unwrap_or(kept.len());
+        kept.insert(at, (score, member));
+        kept.truncate(*limit);
+    }
 }

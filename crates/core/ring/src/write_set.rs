@@ -16,7 +16,8 @@ use smallvec::SmallVec;
 
 use crate::{
     Instance, Member, QuorumTracker, RingView,
-    placement::{Best, jump, score, spread},
+    placement::{jump, score, spread},
+    view::Best,
 };
 
 type Members<'a> = SmallVec<[&'a Member; 5]>;
@@ -158,7 +159,9 @@ impl RingView {
         if self.in_placement().filter(|member| works(member)).count() * 2 < self.placed_count() {
             return;
         }
-        let missing: Members<'a> = set.iter().copied().filter(|member| !works(member)).collect();
+        let mut missing: Members<'a> = set.iter().copied().filter(|member| !works(member)).collect();
+        // Only a member that takes writes gets the calls that show its return.
+        missing.sort_by_key(|member| member.takes_writes());
         for member in missing {
             let is_apart = |other: &&Member| !set.iter().any(|taken| std::ptr::eq(*taken, *other));
             let others = self.column_of(member).iter().map(|&at| &self.members[at]).filter(is_apart);

@@ -4,7 +4,6 @@
 // `metric`, `usage`, `rules` and `start` show results. `frame` has the fixed elements. `editor`, `filters`, `sidebar` and
 // `details` edit the query with the help of `refine`, `words` and `logql`. `saved` and `alert` keep a search.
 
-import { alertOn } from './alert.js';
 import { ApiError, nanos } from './api.js';
 import { Chart } from './chart.js';
 import { Contrast } from './contrast.js';
@@ -337,7 +336,8 @@ popup(buttons.recent, 'History', (close) => recent((entry) => go({ stages: '', .
 popup(buttons.save, 'Save this search', () => [saveForm(sent(logql, span).text, state)]);
 buttons.compare.addEventListener('click', () => contrast.toggle());
 menu(parts.menu, buttons.menu, buttons.link);
-buttons.alert.addEventListener('click', () => alertOn(sent(logql, span).text));
+// The dialog is loaded on its first use, which keeps the first view light.
+buttons.alert.addEventListener('click', async () => (await import('./alert.js')).alertOn(sent(logql, span).text));
 const cost = () => [el('pre', { class: 'account', tabindex: 0 }, account || 'No details are available.')];
 popup(buttons.cost, 'Cost of the query', cost, buttons.menu);
 const downloads = (/** @type {() => void} */ close) => {

@@ -95,10 +95,10 @@ impl Files {
     }
 }
 
-/// Fills in the page's base URL and version, and adds a preload link for each module. The browser then loads them in
+/// Fills in the page's base URL and version, and adds a preload link for each module of the first view. The browser then loads them in
 /// parallel instead of discovering imports one by one.
 fn home(text: &str, root: &str, version: &str) -> String {
-    let modules = ALL.iter().filter(|(name, _)| name.ends_with(".js") && !name.ends_with("theme.js"));
+    let modules = ALL.iter().filter(|(name, _)| name.ends_with(".js") && !["theme.js", "alert.js"].contains(name));
     let preloads: String =
         modules.map(|(name, _)| format!("<link rel=\"modulepreload\" href=\"assets/{version}/{name}\">\n")).collect();
     text.replace("{root}", root).replace("{version}", version).replace("<!-- modules -->\n", &preloads)

@@ -36,6 +36,10 @@ impl Stream {
 }
 
 impl Streams {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.tenants.lock().values().all(HashTable::is_empty)
+    }
+
     /// Returns for each stream of a push whether it is admitted, and the number of new streams.
     ///
     /// A new stream is refused if the tenant already has `limit` active streams. A limit of 0 means unlimited.
@@ -137,13 +141,14 @@ struct Placement {
 
 impl Moves {
     /// Notes the [version of the placement](skald_ring::RingView::placement_version). A stream stays active for `idle`.
-    pub(crate) fn observe(&self, version: Option<u64>, now_ns: i64, idle: Duration) {
+    pub(crate) fn observe(&self, version: Option<u64>, has_streams: bool, now_ns: i64, idle: Duration) {
         /// Distributors hear of a change at different times, and idle streams are removed only now and then.
         const MARGIN: Duration = Duration::from_secs(300);
         let mut placement = self.0.lock();
-        if version.is_none() || version != placement.version {
-            *placement = Placement { version, overlap_end_ns: Timestamp(now_ns).later_by(idle + MARGIN).0 };
+        if version.is_none() || version != placement.version && has_streams {
+            placement.overlap_end_ns = Timestamp(now_ns).later_by(idle + MARGIN).0;
         }
+        placement.version = version;
     }
 
     /// The number of placements whose streams may be active. Moved streams must not be refused as too many.
@@ -209,10 +214,17 @@ mod tests {
     fn two_placements_count_until_the_moved_streams_are_idle() {
         const MINUTE: i64 = 60_000_000_000;
         let moves = Moves::default();
-        let steps =
-            [(0, Some(1), 2), (34, Some(1), 2), (35, Some(1), 1), (40, Some(2), 2), (80, None, 2), (200, None, 2)];
+        let steps = [
+            (0, Some(0), 1),
+            (1, Some(1), 2),
+            (35, Some(1), 2),
+            (36, Some(1), 1),
+            (40, Some(2), 2),
+            (80, None, 2),
+            (200, None, 2),
+        ];
         for (minute, version, expect) in steps {
-            moves.observe(version, minute * MINUTE, Duration::from_secs(1800));
+            moves.observe(version, minute > 0, minute * MINUTE, Duration::from_secs(1800));
             assert_eq!(moves.placements(minute * MINUTE), expect, "minute {minute}");
         }
     }

@@ -28,7 +28,6 @@ use std::sync::Arc;
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use skald_cache::Cache;
-use skald_memory::Memory;
 use skald_runtime::Clock;
 use skald_wire::task::MetricTask;
 
@@ -54,7 +53,6 @@ pub(crate) struct ResultsCache {
     /// `None` disables caching.
     pub(crate) store: Option<Arc<dyn Cache>>,
     pub(crate) dispatcher: Arc<Dispatcher>,
-    pub(crate) memory: Memory,
     /// The wall clock, which dates cached results.
     pub(crate) clock: Clock,
 }

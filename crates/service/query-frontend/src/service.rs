@@ -78,12 +78,7 @@ impl QueryFrontend {
             metrics,
             meter,
         ));
-        let cache = ResultsCache {
-            store: parts.cache,
-            dispatcher: dispatcher.clone(),
-            memory: parts.memory.clone(),
-            clock: parts.clock.clone(),
-        };
+        let cache = ResultsCache { store: parts.cache, dispatcher: dispatcher.clone(), clock: parts.clock.clone() };
         let engine =
             Engine { dispatcher, cache, gateways: parts.gateways, align_with_step: parts.align_queries_with_step };
         let shared = RouteState {

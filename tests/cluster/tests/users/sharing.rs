@@ -28,7 +28,7 @@ async fn counts(caller: &Caller) -> Result<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_wildcard_stands_for_the_tenants_that_a_user_may_read() -> Result<()> {
     let users = vec![
-        user("some", &["a", "c", "empty"], &["query"], &json!({"a": r#"{team="one"}"#, "c": "{}", "empty": "{}"})),
+        user("some", &["a", "c", "empty"], &["query"], &json!({"a": r#"{team="one"}"#})),
         user("one", &["b"], &["query"], &json!({})),
         user("agent", &["*"], &["push"], &json!({})),
     ];

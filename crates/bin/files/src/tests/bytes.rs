@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use encoding_rs::{EUC_KR, GBK, SHIFT_JIS, UTF_8, WINDOWS_1251, WINDOWS_1252};
+use encoding_rs::{EUC_KR, GBK, ISO_2022_JP, SHIFT_JIS, UTF_8, WINDOWS_1251, WINDOWS_1252};
 
 use super::{Folder, Read, tar_of, zip_of};
 use crate::Reader;
@@ -14,6 +14,7 @@ fn each_file_has_its_own_encoding() {
         (EUC_KR, "주문 결제에 실패했습니다"),
         (GBK, "订单支付失败，请稍后重试"),
         (SHIFT_JIS, "注文の支払いに失敗しました"),
+        (ISO_2022_JP, "注文の支払いに失敗しました"),
         (WINDOWS_1251, "Не удалось оплатить заказ"),
         (WINDOWS_1252, "Grüße aus Köln"),
         (UTF_8, "주문 결제에 실패했습니다"),

@@ -32,6 +32,7 @@ fn one_instant_in_many_formats() {
         "mar 20, 2026 3:04:05 P.\u{a0}M. org.shop.Pool start",
         "mars 20, 2026 3:04:05 EM org.shop.Pool start",
         "2026-03-20 08:04:05:914-0700\t1\tup",
+        "[3/20/26 8:04:05:914 PDT] 00000031 Host I up",
         r#"{"id":7,"Seen (GMT+9)":"2026-03-21 00:04:05"}"#,
         r#"{"id":7,"Seen (GMT+9)":"2026-03-20T16:04:05+01:00"}"#,
         "03-20 15:04:05.811  1702 D up",

@@ -127,14 +127,8 @@ impl<'a> Written<'a> {
             Some(_) if formats::year(text.as_bytes()).is_some() => Form::YearFirst,
             Some(_) => Form::YearLast,
         };
-        // Windows Update writes `22:17:58:914-0700`. Without a zone, such a number may be a part of the message.
-        if let Some((millis, after)) = rest.strip_prefix(b":").and_then(|rest| number::<i64>(rest, 3..=3))
-            && let (with_zone, after) = formats::suffixes(time, after, false)
-            && with_zone.has_zone()
-            && !time.has_zone()
-        {
-            let clock = time.clock.saturating_add(jiff::SignedDuration::from_millis(millis));
-            return Some(Self::new(form, Time { clock, ..with_zone }).ending(text, remainder(text, after)?));
+        if let Some((time, after)) = with_millis_and_zone(time, rest) {
+            return Some(Self::new(form, time).ending(text, remainder(text, after)?));
         }
         let (written, rest) = (Self::new(form, time), remainder(text, rest)?);
         match half_day(rest).filter(|_| form.has_year()) {
@@ -176,6 +170,9 @@ impl<'a> Written<'a> {
         if let Some((is_afternoon, after)) = half_day(rest) {
             (self.is_afternoon, rest) = (Some(is_afternoon), after);
         }
+        if let Some((time, after)) = with_millis_and_zone(self.time, rest.as_bytes()) {
+            return Some(Self { time, ..self }.ending(text, remainder(text, after)?));
+        }
         let (offset, rest) = optional(rest.as_bytes(), zone::offset);
         let (time, rest) = formats::suffixes(Time { offset: self.time.offset.or(offset), ..self.time }, rest, false);
         Some(Self { time, ..self }.ending(text, remainder(text, rest)?))
@@ -184,6 +181,15 @@ impl<'a> Written<'a> {
     fn ending(self, text: &'a str, rest: &str) -> Self {
         Self { text: &text[..text.len() - rest.len()], ..self }
     }
+}
+
+/// Windows Update writes `22:17:58:914-0700`, and WebSphere `22:17:58:914 UTC`. Without a zone, such a number may be a part of
+/// the message.
+fn with_millis_and_zone<'a>(time: Time<'a>, rest: &'a [u8]) -> Option<(Time<'a>, &'a [u8])> {
+    let (millis, after) = number::<i64>(rest.strip_prefix(b":")?, 3..=3)?;
+    let (with_zone, after) = formats::suffixes(time, after, false);
+    let clock = time.clock.saturating_add(jiff::SignedDuration::from_millis(millis));
+    (with_zone.has_zone() && !time.has_zone()).then_some((Time { clock, ..with_zone }, after))
 }
 
 /// Returns whether `text` is a date and nothing else.

@@ -57,7 +57,9 @@ impl Alias {
 
 /// Returns false if `query` has no alias, and no comparison of levels. Otherwise other processes must get its canonical text.
 pub fn may_have_alias(query: &str) -> bool {
-    let may_compare_levels = query.contains("search") && query.contains(['<', '>', '\\']);
+    // A string may have the sign as an escape.
+    let signs = ["<", ">", r"\x3", r"\u003", r"\U0000003", r"\07"];
+    let may_compare_levels = query.contains("search") && signs.iter().any(|sign| query.contains(sign));
     may_compare_levels || ALIASES.iter().any(|(name, _)| query.contains(name))
 }
 

@@ -10,7 +10,7 @@ pub(crate) mod indexed;
 use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
-use skald_model::{Lacking, TimeSet, Timestamp};
+use skald_model::{DEMOTED_VALUE, Lacking, TimeSet, Timestamp};
 
 use crate::{
     columns::{PartCache, PlannedFields, cache::PageCache, description::PlannedShapes},
@@ -178,6 +178,13 @@ impl PageRead {
         names.sort_unstable();
         names.dedup();
         names
+    }
+
+    /// Returns whether a selected stream may show metadata under another name, because it has a label of that name.
+    pub fn renames_metadata(&self) -> bool {
+        let labels = self.selection.names();
+        let is_label = |key: &str| self.selection.iter().any(|(it, _)| it.get(key).is_some_and(|it| it != DEMOTED_VALUE));
+        self.metadata_keys().any(|key| labels.contains(&key) && is_label(key))
     }
 
     /// Returns the verified and decompressed bytes of a chunk.

@@ -8,6 +8,8 @@ use std::{
 
 use async_trait::async_trait;
 use futures::{Stream, StreamExt};
+use prost::Message;
+use skald_model::ErrorCode;
 use tonic::{Request, Response, Status, Streaming, transport::Channel};
 
 use super::{Outgoing, OutgoingChannel, PeerChannel, RpcStream, unchanged};
@@ -63,8 +65,24 @@ impl Stream for UntilFailure {
     type Item = pb::WorkerMessage;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.0.poll_next_unpin(cx).map(|next| next.and_then(Result::ok))
+        self.0.poll_next_unpin(cx).map(|next| next.and_then(Result::ok).map(within_limit))
     }
+}
+
+/// Replaces a result that is too large to send by an error. It would break the connection, and then that of each querier
+/// that tries the task again.
+fn within_limit(mut message: pb::WorkerMessage) -> pb::WorkerMessage {
+    if message.encoded_len() > MESSAGE_BYTES_MAX
+        && let Some(pb::worker_message::Message::Done(pb::TaskDone { outcome: Some(result), .. })) =
+            &mut message.message
+    {
+        let megabytes = MESSAGE_BYTES_MAX >> 20;
+        let message =
+            format!("a part of the result has more than {megabytes} MiB; ask for fewer series, steps or lines");
+        let error = pb::TaskError { status: 400, message, code: ErrorCode::MemoryLimit.name().to_owned() };
+        result.outcome = Some(pb::task_outcome::Outcome::Error(error));
+    }
+    message
 }
 
 /// Serves `api` over gRPC.
@@ -90,5 +108,22 @@ impl query_scheduler_server::QueryScheduler for Adapter {
         let messages = request.into_inner().map(|m| m.map_err(RpcError::from)).boxed();
         let stream = self.0.work(messages).await?;
         Ok(Response::new(stream.map(|m| m.map_err(Status::from)).boxed()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pb::{task_outcome::Outcome, worker_message::Message::Done};
+
+    use super::*;
+
+    #[test]
+    fn a_result_that_cannot_be_sent_becomes_an_error() {
+        for (bytes, is_error) in [(1 << 20, false), (MESSAGE_BYTES_MAX, true)] {
+            let lines = Outcome::Log(pb::LogOutcome { entries: vec![0; bytes].into(), ..Default::default() });
+            let outcome = Some(pb::TaskOutcome { outcome: Some(lines), ..Default::default() });
+            let sent = within_limit(pb::WorkerMessage { message: Some(Done(pb::TaskDone { id: 1, outcome })) });
+            assert_eq!(sent.encoded_len() < 1000, is_error);
+        }
     }
 }

@@ -210,6 +210,13 @@ impl<'n> LevelDetector<'n> {
     }
 }
 
+/// Returns the text after `shape`, in which `#` stands for a digit.
+fn after_shape<'a>(text: &'a [u8], shape: &[u8]) -> Option<&'a [u8]> {
+    let (start, rest) = text.split_at_checked(shape.len())?;
+    let fits = |(byte, wanted): (&u8, &u8)| if *wanted == b'#' { byte.is_ascii_digit() } else { byte == wanted };
+    start.iter().zip(shape).all(fits).then_some(rest)
+}
+
 /// Returns whether the default settings find a level in `line`.
 pub fn has_level(line: &[u8]) -> bool {
     static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| Limits::default().log_level_fields);

@@ -86,7 +86,7 @@ impl Ingester {
         // Without replication no standby moves, and a change of the ring moves only the streams of one member.
         if self.shared.ring.replication_factor > 1 {
             let (now_ns, idle) = (self.shared.clock.now_ns(), self.shared.settings.stream_idle);
-            self.shared.moves.observe(ring.placement_version(), now_ns, idle);
+            self.shared.moves.observe(ring.placement_version(), !self.shared.streams.is_empty(), now_ns, idle);
         }
         self.shared.replication.set_flush_up_to_ms(ring.flush_up_to_ms());
     }

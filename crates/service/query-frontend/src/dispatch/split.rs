@@ -33,11 +33,13 @@ pub(crate) fn long_interval(interval_ns: i64, long_ns: i64) -> i64 {
     interval_ns * parts.unwrap_or(1)
 }
 
-/// Returns the least allowed multiple of `interval_ns` that covers `span_ns`, or else the largest.
+/// Returns the least allowed multiple of `interval_ns` that covers `span_ns`, or else the largest. A day is allowed too.
 pub(crate) fn covering_interval(interval_ns: i64, span_ns: i64) -> i64 {
     let factors = [1].into_iter().chain(INTERVAL_FACTORS.into_iter().rev());
     let mut lengths = factors.map(|factor| interval_ns.saturating_mul(factor));
-    lengths.find(|length| *length >= span_ns).unwrap_or(interval_ns.saturating_mul(INTERVAL_FACTORS[0]))
+    let largest = interval_ns.saturating_mul(INTERVAL_FACTORS[0]);
+    let divides_day = DAY_NS.checked_rem(interval_ns) == Some(0);
+    lengths.find(|length| *length >= span_ns).unwrap_or(if divides_day { largest.max(DAY_NS) } else { largest })
 }
 
 /// Splits a log query, in its direction. An `interval_ns` of 0 gives one split.

@@ -32,6 +32,9 @@ use division::Division;
 /// over several tasks.
 const COMBINED_BYTES_MAX: NonZeroU64 = NonZeroU64::new(32 << 20).expect("not zero");
 
+/// Memory of a part that is as long as its pages, if its series are not known to be few. A part that needs more is split by time.
+const LONG_PART_BYTES_MAX: u64 = 32 << 20;
+
 /// The steps and the result of each task, in time order.
 pub(crate) type StepResults = Vec<(StepSplit, pb::MetricOutcome)>;
 
@@ -83,7 +86,9 @@ fn compute_within<'a>(
                 let suits = are_enough && distribution_of(dispatcher, &task).await?.suits_long_ranges();
                 if suits || is_within_page {
                     let whole = MetricTask { bytes_max: request.task_bytes_max(), ..task.clone() };
-                    match run_sharded(dispatcher, request, whole, Some(division.join(&shards)), &mut stats).await {
+                    let attempt = (!suits).then(|| request.with_own_memory(LONG_PART_BYTES_MAX));
+                    let (context, shards) = (attempt.as_ref().unwrap_or(request), Some(division.join(&shards)));
+                    match run_sharded(dispatcher, context, whole, shards, &mut stats).await {
                         Err(error) if !suits && error.is_out_of_memory() => (minds_pages, page_ns) = (false, 0),
                         result => return Ok((vec![(all, result?)], stats)),
                     }

@@ -166,6 +166,7 @@ async fn serve_inner(
         request: RequestContext {
             query_ns: 0,
             read_states: Vec::new(),
+            process_memory: shared.memory.clone(),
             task_memory_max: 0,
             parallelism,
             task_permits: Arc::new(Semaphore::new(parallelism)),

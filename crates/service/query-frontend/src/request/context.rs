@@ -12,6 +12,7 @@ use std::{
 use parking_lot::Mutex;
 use skald_limits::Limits;
 use skald_logql::{Budget, Optimizations};
+use skald_memory::{Memory, Part};
 use skald_model::{ErrorCode, TenantId, TimeRange};
 use skald_wire::pb;
 use tokio::sync::Semaphore;
@@ -34,6 +35,9 @@ pub(crate) trait ReadStateSink: Send {
     /// Adds times at which a result may lack an unacknowledged row that a sum includes.
     fn add_unsummed(&mut self, times: Vec<TimeRange>);
 }
+
+/// An attempt that may be given up takes at most one in this many bytes of the process's memory.
+const ATTEMPT_MEMORY_DIVISOR: u64 = 16;
 
 /// State shared by all tasks of one request.
 #[derive(Clone)]
@@ -60,6 +64,7 @@ pub(crate) struct RequestContext {
     pub(crate) own_series_max: Option<u32>,
     /// Memory budget for the outputs of the tasks, and then for the response.
     pub(crate) memory: Budget,
+    pub(crate) process_memory: Memory,
     /// A limit on the memory of each task below the tenant's, or 0.
     pub(crate) task_memory_max: u64,
     /// Bytes that the tasks of the request have read so far.
@@ -83,6 +88,14 @@ impl RequestContext {
     /// Returns the context for metric queries with at most `max` series.
     pub(crate) fn with_series_max(&self, max: u32) -> Self {
         Self { own_series_max: (max != self.limits.max_query_series).then_some(max), ..self.clone() }
+    }
+
+    /// Returns a context for an attempt that may be given up. Its tasks and their outputs get `bytes_max` each, or less in
+    /// a small process, and do not use up the request's budget.
+    pub(crate) fn with_own_memory(&self, bytes_max: u64) -> Self {
+        let bytes_max = bytes_max.min(self.process_memory.limit() / ATTEMPT_MEMORY_DIVISOR);
+        let memory = Budget::within(self.process_memory.share(Part::Queries), bytes_max);
+        Self { memory, task_memory_max: bytes_max, ..self.clone() }
     }
 
     /// Bytes that one task may read, if the tenant has such a limit.

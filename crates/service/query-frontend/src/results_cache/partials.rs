@@ -10,9 +10,8 @@ use std::sync::{Arc, atomic::Ordering};
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, try_join_all};
-use skald_logql::{Budget, MetricExpr};
+use skald_logql::MetricExpr;
 use skald_logql_engine::{MetricParams, plan::Distribution};
-use skald_memory::Part;
 use skald_wire::{pb, task::MetricTask};
 
 use super::{
@@ -33,9 +32,6 @@ use crate::{
 };
 pub(crate) use plan::Granularity;
 use plan::{Plan, Sequence};
-
-/// The partials of one query take at most one in this many bytes of the process's memory.
-const MEMORY_DIVISOR: u64 = 16;
 
 /// A refresh lacks no more steps than this. More are cheaper to compute together than one by one from partials.
 const REFRESHED_STEPS_MAX: i64 = 3;
@@ -120,7 +116,7 @@ async fn try_granularity(
     let sequences: usize = plans.iter().flatten().map(|plan| plan.sequences.len()).sum();
     let Some(plans) = plans.filter(|_| (1..=SEQUENCES_MAX).contains(&sequences)) else { return Ok(None) };
 
-    let bounded = context_of_partials(cache, request, granularity);
+    let bounded = context_of_partials(request, granularity);
     let read_before = bounded.bytes_read.load(Ordering::Relaxed);
     let mut results = Vec::with_capacity(plans.len());
     for (series, cost) in try_join_all(plans.iter().map(|plan| run_plan(cache, &bounded, plan))).await? {
@@ -145,16 +141,13 @@ async fn try_granularity(
 }
 
 /// Returns a context with accounts of its own, so that partials which are given up leave the request's limits unspent.
-fn context_of_partials(cache: &ResultsCache, request: &RequestContext, granularity: Granularity) -> RequestContext {
-    let memory_max = granularity.memory_max().min(cache.memory.limit() / MEMORY_DIVISOR);
+fn context_of_partials(request: &RequestContext, granularity: Granularity) -> RequestContext {
     RequestContext {
         // The series limit applies to the query's result, not to its partials.
         own_series_max: Some(0),
         wants_largest: false,
-        memory: Budget::within(cache.memory.share(Part::Queries), memory_max),
-        task_memory_max: memory_max,
         bytes_read: Arc::new(request.bytes_read.load(Ordering::Relaxed).into()),
-        ..request.clone()
+        ..request.with_own_memory(granularity.memory_max())
     }
 }
 

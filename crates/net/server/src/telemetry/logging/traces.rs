@@ -162,7 +162,7 @@ mod tests {
     /// Path, headers and body of every request.
     type Requests = Arc<Mutex<Vec<(String, HeaderMap, Bytes)>>>;
 
-    /// Starts a mock collector that follows `opentelemetry-proto/docs/specification.md`: it responds to each export
+    /// Starts a mock collector that follows the OTLP specification: it responds to each export
     /// with an empty message.
     async fn collector(tls: Option<ServerTlsConfig>) -> (String, Requests) {
         let requests = Requests::default();

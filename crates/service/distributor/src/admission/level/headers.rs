@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use memchr::memmem::Finder;
 
-use super::{HEADER_BYTES_MAX, JSON_DEPTH_MAX, java, json, keyword, normalise, numbered::of_syslog};
+use super::{HEADER_BYTES_MAX, JSON_DEPTH_MAX, after_shape, java, json, keyword, normalise, numbered::of_syslog};
 
 pub(super) fn find(line: &[u8]) -> Option<&'static str> {
     let line = unwrapped(line);
@@ -288,11 +288,4 @@ fn of_letter(letter: u8) -> Option<&'static str> {
         b'F' => Some("fatal"),
         _ => None,
     }
-}
-
-/// Returns the text after `shape`, in which `#` stands for a digit.
-pub(super) fn after_shape<'a>(text: &'a [u8], shape: &[u8]) -> Option<&'a [u8]> {
-    let (start, rest) = text.split_at_checked(shape.len())?;
-    let fits = |(byte, wanted): (&u8, &u8)| if *wanted == b'#' { byte.is_ascii_digit() } else { byte == wanted };
-    start.iter().zip(shape).all(fits).then_some(rest)
 }

@@ -8,7 +8,7 @@
 //! 심각: no stock
 //! ```
 
-use super::{headers::after_shape, normalise};
+use super::{after_shape, normalise};
 
 /// Limit on the first line of the default format, which has the time, the class and the method.
 const FIRST_LINE_BYTES_MAX: usize = 256;

@@ -58,10 +58,11 @@ impl Survey for ValueSurvey {
     }
 
     /// Columns are counted one by one. So a row would count twice if renamed metadata met another value of its new name.
+    /// A parser of the query would also hide that metadata.
     fn takes_columns(page: &PageRead) -> bool {
         let names = page.names();
         let may_collide = |name: &&str| label_names::original(name).is_some_and(|original| names.contains(&original));
-        page.has_columns() && !names.iter().any(may_collide)
+        page.has_columns() && !names.iter().any(may_collide) && !page.renames_metadata()
     }
 
     fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(), Failure> {

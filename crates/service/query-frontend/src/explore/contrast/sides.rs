@@ -14,7 +14,7 @@ const RECOUNTED_BYTES_MAX: usize = 1 << 20;
 const ARRANGED_MAX: usize = 2000;
 
 /// Last words of the names of identifiers and counters, whose ranges mean nothing.
-const IDENTIFIERS: [&str; 6] = ["id", "pid", "tid", "seq", "sequence", "offset"];
+const IDENTIFIERS: [&str; 8] = ["id", "pid", "tid", "seq", "sequence", "offset", "order", "number"];
 
 /// The counts of one pass.
 pub(super) struct Sides {
