@@ -1,10 +1,10 @@
 //! Turns raw lines into entries: decodes them, joins stack traces, and gives each entry a timestamp of its own.
 
-use std::{borrow::Cow, collections::BTreeMap};
+use std::{borrow::Cow, collections::BTreeMap, sync::LazyLock};
 
 use anyhow::ensure;
 use regex::Regex;
-use skald_model::Labels;
+use skald_model::{Labels, level};
 
 use crate::{
     assumption::Assumption,
@@ -19,6 +19,8 @@ use crate::{
 
 /// Entries before the first time, such as a header, wait for it up to this number.
 const UNDATED_MAX: usize = 100;
+/// The same where the sample has shown that times will follow.
+const HEADER_ENTRIES_MAX: usize = 1000;
 
 /// Number of stated times whose repeats are counted. Lines are rarely further out of order.
 const REPEATS_MAX: usize = 100_000;
@@ -68,6 +70,8 @@ pub struct Entries {
     probe: Option<Times>,
     probed_lines: usize,
     has_unused_times: bool,
+    /// True if a line that was joined to its predecessor may be a record in another format.
+    has_joined_record: bool,
     fallback: Fallback,
     joining: Joining,
     /// True if invalid bytes have become U+FFFD already.
@@ -153,6 +157,9 @@ impl Entries {
         if matches!(self.fallback, Fallback::Modified(_)) && self.undated > self.dated {
             all.push(if self.is_dated() { Assumption::FewTimes } else { Assumption::NoTimes });
         }
+        if self.has_joined_record && !all.contains(&Assumption::IgnoredTimes) {
+            all.push(Assumption::JoinedRecords);
+        }
         all.extend(self.has_unused_times.then_some(Assumption::UnusedTimes));
         all.extend(self.rotation.clone());
         all
@@ -179,6 +186,7 @@ impl Entries {
             probe: None,
             probed_lines: 0,
             has_unused_times: false,
+            has_joined_record: false,
             fallback: Fallback::Error,
             joining,
             is_converted,
@@ -214,6 +222,7 @@ impl Entries {
         if let Some(open) =
             self.held.last_mut().filter(|open| continues && open.text.len() + text.len() < JOINED_BYTES_MAX)
         {
+            self.has_joined_record |= matches!(self.joining, Joining::Likely) && looks_like_record(&text);
             open.text.push('\n');
             open.text.push_str(&text);
             open.read_bytes += line.len() as u64;
@@ -253,8 +262,16 @@ impl Entries {
                 if start.starts_with("{\"") && start.trim_end().ends_with('}') {
                     return false;
                 }
+                // Where records begin with a level, some may have no time.
+                if !is_dated && begins_with_level(line) && begins_with_level(start) {
+                    self.dated_lead -= 1;
+                    return false;
+                }
                 // Some loggers pad the level before the time.
-                let is_padded = is_dated && line.starts_with(' ') && !line.starts_with("  ");
+                let first_word = line.trim_start_matches(' ').split(' ').next().unwrap_or_default();
+                let is_padded = line.starts_with(' ')
+                    && (is_dated && (!line.starts_with("  ") || level::named(first_word.as_bytes()).is_some())
+                        || begins_with_level(line));
                 if !is_padded && continues_trace(start, line) {
                     return true;
                 }
@@ -319,9 +336,9 @@ impl Entries {
     }
 
     fn awaits_time(&self) -> bool {
-        self.times.is_some()
-            && self.stated.is_none()
-            && (self.is_verbatim() || self.undated.max(self.held.len() as u64) <= UNDATED_MAX as u64)
+        let Some(times) = self.times.as_ref().filter(|_| self.stated.is_none()) else { return false };
+        let undated_max = if times.starts_records { HEADER_ENTRIES_MAX } else { UNDATED_MAX };
+        self.is_verbatim() || self.undated.max(self.held.len() as u64) <= undated_max as u64
     }
 
     /// Shifts a repeated timestamp by nanoseconds, because equal lines with equal timestamps would be deduplicated.
@@ -342,6 +359,25 @@ impl Entries {
         *count += 1;
         timestamp.saturating_add(*count - 1)
     }
+}
+
+/// Returns whether `text` begins as `[error] `, ` WARN ` or `WARNING:` do.
+fn begins_with_level(text: &str) -> bool {
+    let text = text.strip_prefix(' ').unwrap_or(text);
+    let word = match text.strip_prefix('[') {
+        Some(rest) => rest.split_once(']').map(|(word, _)| word.trim_end()),
+        None => text.split([' ', ':']).next().filter(|word| word.bytes().all(|byte| byte.is_ascii_uppercase())),
+    };
+    word.is_some_and(|word| level::named(word.as_bytes()).is_some())
+}
+
+/// Returns whether `line` begins with a level, or has a time of day after at most one word.
+fn looks_like_record(line: &str) -> bool {
+    static TIME: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"^[^\pL'\x22=]{0,32}(?:\pL{1,9}[^\pL'\x22=]{0,32})?[0-9]{2}:[0-9]{2}:[0-9]{2}")
+            .expect("a constant pattern")
+    });
+    begins_with_level(line.trim_start()) || TIME.is_match(line)
 }
 
 /// Where records begin with a header of comments, the next header begins a record even if it leaves out the time.

@@ -238,7 +238,10 @@ impl Times {
             return is_like
                 && self.cursor.last.is_some_and(|last| (0..NEXT_NS_MAX).contains(&time.saturating_sub(last)));
         }
-        let Some(last) = self.cursor.last else { return found.begins_line() || self.first.is_some() };
+        let Some(last) = self.cursor.last else {
+            // A banner may name the date of a build.
+            return found.begins_line() || self.first.is_some() && (found.is_in_head() || self.is_in_position(found));
+        };
         // An assumed year says nothing about the distance.
         let has_years = found.written.form.has_year() && self.first.is_some_and(|(form, _)| form.has_year());
         match self.others {

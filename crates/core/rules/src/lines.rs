@@ -250,7 +250,7 @@ mod tests {
         let wide = format!(
             r#"{{"msg":"failed",{counters}"exception":{{"class":"Timeout","trace":["a\nb","c"]}},"errors":0}}"#
         );
-        let expect = r#"msg="failed" exception_class="Timeout" exception_trace="a""#;
+        let expect = r#"msg="failed" exception_class="Timeout" exception_trace="a b""#;
         for (line, expect) in [(&*wide, expect), (r#"{"msg":"short","a":1}"#, r#"{"msg":"short","a":1}"#)] {
             assert_eq!(log_line(0, line, std::iter::empty()).summary, expect);
         }

@@ -48,8 +48,7 @@ export async function topValues(title, query, name, span, filter, traits = {}) {
       overBar(lines / total, `${((100 * lines) / total).toFixed(1)}%`),
       el('span', { class: 'do' }, button(value, true), button(value, false)),
     ]);
-    const rest =
-      total > listed && !traits.isArray && ` ${count(total - listed)} have other values than these.`;
+    const rest = total > listed && !traits.isArray && ` ${count(total - listed)} have other values than these.`;
     const caveat = !isExact && ' There are so many values that the counts are estimates.';
     const note = el(
       'p',

@@ -84,6 +84,26 @@ fn the_sample_decides_and_the_rest_follows() {
         ("a", "1774019045 a\n1774019045 b\n1774019045 due (2020-01-01~", "26-03-20 26-03-20 26-03-20", None),
         ("a", "up\nthe start date is 2020-01-01~down\n", "26-06-15 26-06-15 26-06-15", Some(Assumption::NoTimes)),
         ("a", "# Time: 2026-01-01~# User: a\nSELECT 1;\n# User: b\nSELECT 2;\n", "26-01-01 26-01-01", None),
+        (
+            "a",
+            "start\nbuild: 3.9 (default, 2021-02-28~2026-01-01~2026-01-02~",
+            "26-01-01 26-01-01 26-01-01 26-01-02",
+            None,
+        ),
+        ("a", "[debug] 2026-01-01~[error] no time\nmore\n[debug] 2026-01-02~", "26-01-01 26-01-01 26-01-02", None),
+        (
+            "a",
+            "INFO:web 2026-01-01~WARNING:web:a\n INFO b\nINFO:web 2026-01-02~INFO:web 2026-01-02~",
+            "26-01-01 26-01-01 26-01-01 26-01-02 26-01-02",
+            None,
+        ),
+        (
+            "a",
+            "warning 2026-01-01~  error 2026-01-02~   info 2026-01-03~warning 2026-01-04~",
+            "26-01-01 26-01-02 26-01-03 26-01-04",
+            None,
+        ),
+        ("a", "[2026-01-01~  [10:00:01] other\n[2026-01-02~", "26-01-01 26-01-02", Some(Assumption::JoinedRecords)),
         ("a", "Build started at 2026-01-01~a\nb\nc\n", "26-01-01 26-01-01 26-01-01", Some(Assumption::FewTimes)),
         ("a", "{\"ts\":1774019045}\n{\"ts\":1774019045,\"time\":1500000000}\n", "26-03-20 26-03-20", None),
     ] {

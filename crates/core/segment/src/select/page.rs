@@ -183,7 +183,8 @@ impl PageRead {
     /// Returns whether a selected stream may show metadata under another name, because it has a label of that name.
     pub fn renames_metadata(&self) -> bool {
         let labels = self.selection.names();
-        let is_label = |key: &str| self.selection.iter().any(|(it, _)| it.get(key).is_some_and(|it| it != DEMOTED_VALUE));
+        let is_label =
+            |key: &str| self.selection.iter().any(|(it, _)| it.get(key).is_some_and(|it| it != DEMOTED_VALUE));
         self.metadata_keys().any(|key| labels.contains(&key) && is_label(key))
     }
 

@@ -19,6 +19,9 @@ const PAGE_BYTES: u64 = 1 << 20;
 /// After a promotion, a short range may read as much as this many average windows have.
 const WINDOWS_READ_MAX: u64 = 2;
 
+/// With fewer bytes of each stream in a window, a long query spends its time on the tables of streams, which every window repeats.
+const SPARSE_STREAM_BYTES: u64 = 4 << 10;
+
 /// The UTC day of a window, as a window.
 pub fn day_of(key: &SectionKey) -> SectionKey {
     let start = Timestamp(key.window_start.0.div_euclid(DAY_NS).saturating_mul(DAY_NS));
@@ -43,7 +46,13 @@ impl DayShape {
         let page_of_each_stream = self.streams.saturating_mul(PAGE_BYTES);
         let is_cheap = self.raw_bytes.min(page_of_each_stream) <= policy.short_range_bytes_max
             || page_of_each_stream <= self.raw_bytes / self.windows.max(1) * WINDOWS_READ_MAX;
-        end.later_by(if is_cheap { policy.promote_grace } else { policy.many_streams_grace }) <= now
+        let is_sparse = self.raw_bytes / self.windows.max(1) < self.streams.saturating_mul(SPARSE_STREAM_BYTES);
+        let grace = match (is_cheap, is_sparse) {
+            (true, _) => policy.promote_grace,
+            (false, true) => policy.sparse_streams_grace,
+            (false, false) => policy.many_streams_grace,
+        };
+        end.later_by(grace) <= now
     }
 }
 
@@ -143,8 +152,8 @@ mod tests {
         // windows, megabytes of lines, owners, streams | whether the day is promoted when it is recent
         let cases = [
             (12, 30, 1, 10_000, true),
-            (12, 40, 1, 10_000, false),
-            (2, 40, 1, 10_000, false),
+            (12, 40, 1, 800, false),
+            (2, 40, 1, 5000, false),
             (12, 100, 1, 32, true),
             (12, 100, 1, 33, false),
             (12, 6000, 1, 990, true),
@@ -161,6 +170,15 @@ mod tests {
                 let NewDays { promoted, divided } = plan_days(&sections, [], now, &policy);
                 assert_eq!((promoted.len(), divided.len()), (expect.into(), (!expect).into()), "{case:?}");
             }
+        }
+    }
+
+    #[test]
+    fn a_day_of_nearly_empty_streams_is_promoted_after_two_days() {
+        let sections = day(12, 40, 1, 900);
+        for (days, expect) in [(2, false), (3, true)] {
+            let now = Timestamp(days * DAY_NS);
+            assert_eq!(should_promote(&Vec::from_iter(&sections), now, &MergePolicy::default()), expect);
         }
     }
 

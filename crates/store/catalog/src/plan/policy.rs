@@ -12,6 +12,8 @@ pub struct MergePolicy {
     pub promote_grace: Duration,
     /// The same for a day in which one window would make short ranges expensive. Few queries reach older days.
     pub many_streams_grace: Duration,
+    /// The same if its streams have very few lines, so that its windows make long ranges expensive too.
+    pub sparse_streams_grace: Duration,
     /// Bytes of lines that a short range can read without being expensive.
     pub short_range_bytes_max: u64,
     /// A day is merged only if its windows average fewer stored bytes than this. Each level writes every byte once
@@ -46,6 +48,7 @@ impl Default for MergePolicy {
             close_grace: Duration::from_secs(15 * 60),
             promote_grace: Duration::from_secs(2 * 3600),
             many_streams_grace: Duration::from_secs(14 * 86_400),
+            sparse_streams_grace: Duration::from_secs(2 * 86_400),
             short_range_bytes_max: 32 << 20,
             promote_bytes_max: 256 << 20,
             open_runs_max: 8,

@@ -117,7 +117,10 @@ impl Source {
     /// Returns the page at `position`, or `None` at `end_ns`.
     pub(super) async fn page(&mut self, position: Position, end_ns: i64) -> anyhow::Result<Option<Page>> {
         let Position { start_ns, within } = position;
-        while start_ns < end_ns {
+        if start_ns >= end_ns {
+            return Ok(None);
+        }
+        loop {
             let first = || (start_ns.saturating_add(self.span_ns).min(end_ns), "new".to_owned());
             let (until_ns, cursor) = within.clone().unwrap_or_else(first);
             let params = vec![
@@ -148,7 +151,6 @@ impl Source {
                 _ => return Err(error),
             }
         }
-        Ok(None)
     }
 }
 

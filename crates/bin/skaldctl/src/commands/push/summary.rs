@@ -47,6 +47,11 @@ impl Remark {
                 ("most lines have no time, and get that of a neighbour", None, Some("see --firstline"))
             }
             Assumption::IgnoredTimes => ("some timestamps do not fit the others, and are taken for text", None, None),
+            Assumption::JoinedRecords => (
+                "some lines that begin with a time or a level are joined to the line before",
+                None,
+                Some("see --firstline"),
+            ),
             Assumption::Rotation => {
                 ("rotation assumed from the name", None, Some("a pipe cannot be checked, so push a file"))
             }

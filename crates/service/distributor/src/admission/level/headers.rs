@@ -224,7 +224,7 @@ fn redis(line: &[u8]) -> Option<&'static str> {
 fn jupyter(line: &[u8]) -> Option<&'static str> {
     let [b'[', letter, b' ', time @ ..] = line else { return None };
     let shapes: [&[u8]; 3] = [b"####-##-## ##:", b"###### ##:", b"##:##:##"];
-    of_letter(*letter).filter(|_| shapes.iter().any(|shape| after_shape(time, shape).is_some()))
+    of_bracketed(*letter).filter(|_| shapes.iter().any(|shape| after_shape(time, shape).is_some()))
 }
 
 /// `E/Tag( 812): text`

@@ -74,6 +74,7 @@ fn dialects() {
         ("2027/01/04 15:00:00 Press [E] to exit", "unknown"),
         ("2027/01/04 15:00:00 Choose: yes, no or vitamin [C]", "unknown"),
         ("2027/01/04 15:00:00 [INFO] [E] x", "info"),
+        ("[C 2027-01-04 15:00:00.659 ServerApp] stopping", "critical"),
         // CUPS, Xorg, Samba, WebSphere, stunnel, Eclipse
         ("E [04/Jan/2027:15:00:00 +0000] Unable to bind", "error"),
         ("d [04/Jan/2027:15:00:00 +0000] error", "debug"),
