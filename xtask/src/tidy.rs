@@ -32,6 +32,25 @@ fn read(path: impl AsRef<Path>) -> String {
     fs::read_to_string(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()))
 }
 
+/// Every text file below `folder` with its content, except git metadata and build outputs.
+fn text_files(folder: &Path) -> Vec<(PathBuf, String)> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(folder).expect("a readable folder") {
+        let path = entry.expect("a readable folder").path();
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        // A worktree's `.git` is a file, so the names apply to files too.
+        if matches!(&*name, ".git" | "target" | "data" | "node_modules") || path.join("CACHEDIR.TAG").exists() {
+            continue;
+        }
+        if path.is_dir() {
+            files.extend(text_files(&path));
+        } else if let Ok(text) = fs::read_to_string(&path) {
+            files.push((path, text));
+        }
+    }
+    files
+}
+
 /// The part of `ARCHITECTURE.md` below the heading `title`.
 fn section(title: &str) -> String {
     section_of("ARCHITECTURE.md", title)

@@ -1,10 +1,10 @@
 //! Checks the commands and links in Markdown pages.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::CommandFactory;
 
-use super::{crates, read, root};
+use super::{crates, read, root, text_files};
 
 /// Lines of shell blocks.
 fn commands(page: &str) -> Vec<&str> {
@@ -31,6 +31,19 @@ fn anchors(page: &str) -> Vec<String> {
     let headings = page.lines().filter(|line| line.starts_with('#')).map(|line| line.trim_start_matches('#').trim());
     let is_kept = |c: char| c.is_alphanumeric() || " -_".contains(c);
     headings.map(|heading| heading.to_lowercase().replace(|c| !is_kept(c), "").replace(' ', "-")).collect()
+}
+
+/// Whether `file` exists and has the anchor, which may be empty.
+fn has_anchor(file: &Path, anchor: &str) -> bool {
+    file.exists() && (anchor.is_empty() || anchors(&read(file)).contains(&anchor.to_owned()))
+}
+
+/// The pages of the manual that `text` names, each with its anchor.
+fn named_pages(text: &str) -> Vec<(&str, &str)> {
+    let in_link = |c: char| c.is_ascii_alphanumeric() || "/-_.#".contains(c);
+    let links = text.match_indices("docs/").filter_map(|(at, _)| text[at..].split(|c| !in_link(c)).next());
+    let links = links.map(|link| link.trim_end_matches('.')).map(|link| link.split_once('#').unwrap_or((link, "")));
+    links.filter(|(page, _)| Path::new(page).extension().is_some_and(|end| end == "md")).collect()
 }
 
 /// All Markdown pages of the repository.
@@ -70,7 +83,7 @@ fn links_lead_somewhere() {
         for link in links(&read(&page)) {
             let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
             let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
-            if !target.exists() || !(anchor.is_empty() || anchors(&read(&target)).contains(&anchor.to_owned())) {
+            if !has_anchor(&target, anchor) {
                 broken.push(format!("{}: {link}", page.display()));
             }
         }
@@ -81,16 +94,17 @@ fn links_lead_somewhere() {
 /// Alerts, errors and the chart's notes send users to pages, and comments send maintainers there.
 #[test]
 fn pages_that_other_files_name_exist() {
-    let search = ["-rIoE", r"\bdocs/[a-z0-9/-]+\.md(#[a-z0-9-]+)?", "deploy", "config", "crates"];
-    let found = std::process::Command::new("grep").args(search).current_dir(root()).output().unwrap();
-    let found = String::from_utf8(found.stdout).unwrap();
-    let is_broken = |line: &&str| {
-        let link = line.rsplit_once(':').unwrap().1;
-        let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-        !root().join(file).exists() || !(anchor.is_empty() || anchors(&read(file)).contains(&anchor.to_owned()))
-    };
-    assert!(found.contains("docs/runbooks.md"));
-    assert_eq!(found.lines().filter(is_broken).collect::<Vec<_>>(), [""; 0]);
+    let files = ["deploy", "config", "crates"].map(|folder| text_files(&root().join(folder))).concat();
+    assert!(files.iter().any(|(_, text)| named_pages(text).contains(&("docs/runbooks.md", "skaldalertsnotsent"))));
+    let mut broken = Vec::new();
+    for (path, text) in &files {
+        for (page, anchor) in named_pages(text) {
+            if !has_anchor(&root().join(page), anchor) {
+                broken.push(format!("{}: {page}#{anchor}", path.display()));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "{broken:#?}");
 }
 
 #[test]
@@ -99,6 +113,7 @@ fn reads_pages() {
     assert_eq!(commands(page), ["cargo x -p y"]);
     assert_eq!(links(page), ["docs/", "#a"]);
     assert_eq!(anchors("## The `a_b`, key by key\ntext\n"), ["the-a_b-key-by-key"]);
+    assert_eq!(named_pages("See docs/a.md. Or `docs/b.md#c`, in docs/."), [("docs/a.md", ""), ("docs/b.md", "c")]);
     assert_eq!(after("cargo run -p skaldctl -- push", "-p"), Some("skaldctl"));
     assert_eq!(after("cargo run", "-p"), None);
 }
