@@ -69,7 +69,8 @@ impl CompactorMetrics {
             lost: registry.metric("skald_compactor_lost", "Jobs thrown away because another compactor committed first"),
             objects: registry.metric("skald_compactor_objects", "Flushed objects folded"),
             rows: registry.metric("skald_compactor_rows", "Rows read by committed jobs"),
-            adopted_rows: registry.metric("skald_compactor_adopted_rows", "Rows folded without being encoded again"),
+            adopted_rows: registry
+                .metric("skald_compactor_adopted_rows", "Rows folded or moved without being encoded again"),
             duplicates: registry.metric("skald_compactor_duplicates", "Copies dropped by committed jobs"),
             bytes_written: registry.metric("skald_compactor_written_bytes", "Bytes of pack objects written"),
             sections: registry.metric("skald_compactor_sections", "Sections made by committed jobs"),

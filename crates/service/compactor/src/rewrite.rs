@@ -2,7 +2,7 @@
 //!
 //! - `group`: the input that a job selects.
 //! - `split`, `task`, `messages`: spread a job over cores and compactors.
-//! - `adopt`, `copies`: keep large flushed sections as they are, if they have no copies. `probe` looks for copies early.
+//! - `adopt`, `copies`: keep large flushed sections and moved ones as they are, if they have no copies. `probe` looks for copies early.
 //! - `slices`: cuts a group into slices that fit in memory.
 //! - `reader`, `pages`, `requests`: read indexes and pages, for all jobs. A rewrite reads ahead.
 //! - `rows`, `stored`, `variants`: merge and deduplicate the rows of a slice.
@@ -43,7 +43,7 @@ use tokio::{sync::Semaphore, time::timeout};
 
 pub(crate) use self::{
     copies::Indexed,
-    group::{Group, Input, TargetRun},
+    group::{Copying, Group, Input, TargetRun},
     pages::{PAGES_AT_ONCE, add_rows, fetch_pages, read_index, read_indexes},
     probe::CopyProbe,
     reader::Reader,

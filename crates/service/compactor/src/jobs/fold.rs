@@ -11,7 +11,7 @@ use crate::{
     config::CompactorConfig,
     division::Division,
     error::CompactError,
-    rewrite::{CopyProbe, Group, Input},
+    rewrite::{CopyProbe, Copying, Group, Input},
     summary::FoldSummary,
 };
 
@@ -149,7 +149,9 @@ impl FoldInput {
         let groups = groups.map(|mut group| {
             // No merge would follow to build the full-text index of such a window.
             let is_one_flush = group.inputs.iter().all(|input| input.object == group.inputs[0].object);
-            group.may_adopt = !(is_one_flush && days.divided.contains(&day_of(&group.key)));
+            if is_one_flush && days.divided.contains(&day_of(&group.key)) {
+                group.copying = Copying::Nothing;
+            }
             group.compared_with_imports(view.content())
         });
         Self { groups: groups.collect(), objects, ended }

@@ -145,7 +145,7 @@ fn runs_beyond<'a>(entries: &[&'a Entry], horizon: &CommitVector, consumed: &Com
 /// Converts a planned group into the input of a rewrite.
 pub(super) fn rewrite_group(group: MergeGroup, reason: MergeReason, content: &Content) -> Group {
     if reason == MergeReason::Move {
-        return Group::single(&group.inputs[0]);
+        return Group::moving(&group.inputs[0]);
     }
     let target_run = group.existing.first().map(|entry| TargetRun { run_id: entry.section.run_id, late: true });
     // Sections that already belong to the run cannot duplicate its rows.

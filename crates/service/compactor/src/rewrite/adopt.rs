@@ -1,4 +1,4 @@
-//! Adoption: a flushed section joins a run as it is, if encoding its rows again would neither drop nor add anything.
+//! Adoption: a flushed or moved section joins a run as it is, if encoding its rows again would neither drop nor add anything.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -9,7 +9,7 @@ use skald_segment::{LabelFilter, Level, PACK_BYTES, SectionEntry, SectionIndex, 
 
 use super::{
     copies::Indexed,
-    group::{Group, Input},
+    group::{Copying, Group, Input, TargetRun},
     pack::{Packs, StoredSection},
     pages::INPUT_READS_MAX,
     reader::Reader,
@@ -26,7 +26,6 @@ fn is_of_large_flush(input: &Input, all: &[Input]) -> bool {
     let siblings = all.iter().filter(|other| other.object == input.object && other.section.key == section.key);
     let sum = |size: fn(&SectionEntry) -> u64| siblings.clone().map(|other| size(&other.section)).sum();
     section.level == Level::FLUSHED
-        && section.stored_bytes <= PACK_BYTES
         && (is_worth_adopting(section.raw_bytes, section.streams)
             || is_worth_adopting(sum(|it| it.raw_bytes), sum(|it| it.streams)))
 }
@@ -45,10 +44,14 @@ pub(super) fn candidates(
     for (position, (input @ Input { section, skipped_pages, .. }, index)) in
         group.inputs.iter().zip(indexes).enumerate()
     {
-        if group.may_adopt
-            && is_of_large_flush(input, &group.inputs)
+        let is_complete = match group.copying {
+            Copying::Nothing => false,
+            Copying::LargeFlushes => is_of_large_flush(input, &group.inputs) && packs.would_encode_like(index),
+            Copying::Encoded => !index.is_as_flushed() && index.format() == packs.format(),
+        };
+        if is_complete
+            && section.stored_bytes <= PACK_BYTES
             && skipped_pages.is_empty()
-            && packs.would_encode_like(index)
             && index.streams().iter().all(|stream| visible.hiding(&stream.labels(), stream.times()).is_empty())
             && has_one_class(index, retention)
             && !variant_times.overlaps(section.times())
@@ -66,14 +69,14 @@ fn has_one_class(index: &SectionIndex, retention: &Retention) -> bool {
     retention.uniform().is_some() || retention.classes(streams(), |labels| labels).len() <= 1
 }
 
-/// Copies those `candidates` among the inputs of `group` into the run `run_id` that are intact and have no copies. Returns
+/// Copies those `candidates` among the inputs of `group` into `run` that are intact and have no copies. Returns
 /// the other inputs.
 pub(super) async fn adopt(
     reader: &Reader,
     group: &Group,
     indexes: Vec<Arc<SectionIndex>>,
     candidates: BTreeSet<usize>,
-    run_id: u128,
+    run: TargetRun,
     packs: &mut Packs,
 ) -> Result<Indexed, CompactError> {
     let all = Indexed { inputs: group.inputs.clone(), indexes };
@@ -87,7 +90,8 @@ pub(super) async fn adopt(
         for (section, position) in try_join_all(reads).await?.into_iter().zip(batch) {
             let verified = background::compute(move || verified(section)).await?;
             let Some(mut section) = verified else { continue };
-            section.entry = SectionEntry { key: group.key.clone(), level: Level::FOLDED, run_id, ..section.entry };
+            section.entry =
+                SectionEntry { key: group.key.clone(), level: run.level(), run_id: run.run_id, ..section.entry };
             packs.copy(section).await?;
             is_adopted[position] = true;
         }

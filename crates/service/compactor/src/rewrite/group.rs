@@ -23,14 +23,22 @@ impl From<Entry> for Input {
     }
 }
 
+/// The inputs that may be copied instead of encoded again.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Copying {
+    Nothing,
+    LargeFlushes,
+    /// Sections that a compactor has encoded, for a job that only moves them to another object.
+    Encoded,
+}
+
 /// Sections of one tenant that become part of one run of one window.
 #[derive(Clone, Debug)]
 pub(crate) struct Group {
     /// Tenant and window of the output.
     pub(crate) key: SectionKey,
     pub(crate) inputs: Vec<Input>,
-    /// Whether flushed sections may be copied instead of encoded again.
-    pub(crate) may_adopt: bool,
+    pub(crate) copying: Copying,
     /// The existing run that the output joins. `None` starts a new run.
     pub(super) target_run: Option<TargetRun>,
     /// Sections of the target run. Input rows that they already hold are dropped.
@@ -45,7 +53,7 @@ impl Group {
     /// A group whose output is a new run.
     pub(crate) fn new(key: SectionKey, inputs: Vec<Input>) -> Self {
         let (existing, imported) = Default::default();
-        Self { key, inputs, may_adopt: true, target_run: None, existing, imported, generation: 0 }
+        Self { key, inputs, copying: Copying::LargeFlushes, target_run: None, existing, imported, generation: 0 }
     }
 
     /// Divides `inputs` into groups whose [index weights](SectionEntry::index_weight) add up to at most `weight_max`.
@@ -76,6 +84,11 @@ impl Group {
         let run = TargetRun { run_id: entry.section.run_id, late: entry.section.level == Level::LATE };
         let inputs = vec![Input::from(entry.clone())];
         Self { target_run: Some(run), ..Self::new(entry.section.key.clone(), inputs) }
+    }
+
+    /// A group that moves one section to another object.
+    pub(crate) fn moving(entry: &Entry) -> Self {
+        Self { copying: Copying::Encoded, ..Self::single(entry) }
     }
 
     /// Makes the output join `run`, which consists of the `existing` sections.
@@ -129,4 +142,11 @@ pub(crate) struct TargetRun {
     pub(crate) run_id: u128,
     /// Whether the rows arrived after the run was written.
     pub(crate) late: bool,
+}
+
+impl TargetRun {
+    /// The level of the sections that join the run.
+    pub(super) fn level(self) -> Level {
+        if self.late { Level::LATE } else { Level::FOLDED }
+    }
 }

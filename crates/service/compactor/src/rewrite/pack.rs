@@ -121,6 +121,11 @@ impl Packs {
         Ok(())
     }
 
+    /// The segment format of the packs.
+    pub(super) fn format(&self) -> SegmentFormat {
+        self.settings.format
+    }
+
     /// Returns whether the flushed section with this `index` is encoded as a new one would be.
     pub(super) fn would_encode_like(&self, index: &SectionIndex) -> bool {
         index.is_complete(self.settings.format, self.codec(index.key()), self.settings.field_columns)

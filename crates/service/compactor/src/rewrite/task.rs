@@ -7,7 +7,6 @@ use skald_copies::{Identity, Origin};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::{Retention, Visible};
 use skald_runtime::blocking;
-use skald_segment::Level;
 
 use super::{
     adopt,
@@ -102,8 +101,7 @@ impl<'a> Task<'a> {
         let run = group.target_run.unwrap_or_else(|| TargetRun { run_id: self.packs.new_run(), late: false });
         let overlaps = variants::overlaps(&group.inputs, &indexes);
         let candidates = adopt::candidates(group, &indexes, &self.packs, &retention, &visible, &overlaps);
-        let rest =
-            Box::pin(adopt::adopt(&self.reader, group, indexes, candidates, run.run_id, &mut self.packs)).await?;
+        let rest = Box::pin(adopt::adopt(&self.reader, group, indexes, candidates, run, &mut self.packs)).await?;
         let adopted = row_count(&group.inputs) - row_count(&rest.inputs);
         self.rows.add(RowCounts { read: adopted, adopted, ..RowCounts::default() });
 
@@ -162,8 +160,8 @@ impl<'a> Task<'a> {
     ) -> Result<Visible, CompactError> {
         let identity = identity(&self.limits, group).await?;
         let overlaps = variants::overlaps(inputs, indexes);
-        let level = if run.late { Level::LATE } else { Level::FOLDED };
-        let section = Section { key: group.key.clone(), level, run_id: run.run_id, sources: group.sources() };
+        let section =
+            Section { key: group.key.clone(), level: run.level(), run_id: run.run_id, sources: group.sources() };
         let classes = self.retention(&group.key.tenant).classes(slices::sizes(indexes), |size| &size.labels);
         let reader = &self.reader;
         let _labels = reader.claim(classes.iter().flatten().map(StreamSize::merge_bytes).sum()).await;

@@ -5,7 +5,10 @@ use std::sync::{
     atomic::{AtomicU64, Ordering::Relaxed},
 };
 
-use axum::{body::Body, http::Request};
+use axum::{
+    body::{Body, to_bytes},
+    http::Request,
+};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use skald_blob::Operation;
 use skald_catalog::{Entry, keys};
@@ -244,7 +247,7 @@ fn hour_of_pods(hour: i64) -> (SectionKey, Rows) {
     let day = (NOW_MS as i64 / 86_400_000 - 2) * 24 * HOUR_NS;
     let mut rows = RowsBuilder::new();
     for number in 0..10_000 {
-        let labels = Labels::from_pairs([("pod", (100 + number / 200).to_string())]);
+        let labels = Labels::from_pairs([("app", (100 + number / 200).to_string())]);
         let line = format!("request {} {}", number * 7919 % 100_003, "was served in time ".repeat(15));
         rows.push(&labels, Timestamp(day + hour * HOUR_NS + number % 200), PUSHED, line.as_bytes(), []);
     }
@@ -266,5 +269,31 @@ async fn a_backfill_of_many_pods_keeps_its_windows_and_each_gets_a_full_text_ind
         let request = Request::post("/compactor/run?final=true").body(Body::empty()).unwrap();
         assert_eq!(compactor.router().oneshot(request).await.unwrap().status(), status);
         assert_eq!(windows(&cluster).await, [(2, true), (2, true)]);
+    }
+}
+
+#[tokio::test]
+async fn a_move_copies_an_encoded_section_unless_it_has_an_older_format_or_several_periods() {
+    let rule = StreamRetention { selector: "{app=\"100\"}".into(), priority: 1, period: Period::days(50_000) };
+    for (format, rules, copied) in
+        [(SegmentFormat::V2, vec![], 10_000), (SegmentFormat::V1, vec![], 0), (SegmentFormat::V2, vec![rule], 0)]
+    {
+        let mut cluster = cluster();
+        cluster.set_format(format);
+        cluster.config.merge.short_range_bytes_max = 1 << 20;
+        cluster.flush_rows("i", 1, [hour_of_pods(0), hour_of_pods(2)]).await;
+        cluster.flush_rows("i", 2, [hour_of_pods(3)]).await;
+        cluster.compactor().run_now().await.unwrap();
+        let before = folded(&cluster).await;
+
+        // The merge of the second window leaves the first one alone in its object.
+        cluster.limits.lock().retention_stream = rules;
+        cluster.set_format(SegmentFormat::V2);
+        let request = Request::post("/compactor/run?final=true").body(Body::empty()).unwrap();
+        let body = cluster.compactor().router().oneshot(request).await.unwrap().into_body();
+        let summary: serde_json::Value = serde_json::from_slice(&to_bytes(body, 1 << 16).await.unwrap()).unwrap();
+        assert_eq!([&summary["merges"], &summary["adopted_rows"]], [2, copied], "{format:?}: {summary}");
+        assert!(before.len() == 30_000 && folded(&cluster).await == before);
+        assert_eq!(windows(&cluster).await[0], (2, true));
     }
 }
