@@ -25,8 +25,9 @@ pub enum Assumption {
     FewTimes,
     /// Some lines begin with a time that is taken for a part of a message.
     IgnoredTimes,
-    /// Some lines that were joined to their predecessors begin with a time or a level.
-    JoinedRecords,
+    /// The number of the first line that has no time and may be a record of its own. Such a line is joined to its
+    /// predecessor, or gets its time.
+    LineWithoutTime(u64),
     /// The file has the name of a rotated file, but was written at the same time as another of that name.
     SideBySide,
     /// Only its name makes it a rotated file, since it comes through a pipe.

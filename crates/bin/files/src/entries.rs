@@ -70,8 +70,8 @@ pub struct Entries {
     probe: Option<Times>,
     probed_lines: usize,
     has_unused_times: bool,
-    /// True if a line that was joined to its predecessor may be a record in another format.
-    has_joined_record: bool,
+    /// See [`Assumption::LineWithoutTime`].
+    line_without_time: Option<u64>,
     fallback: Fallback,
     joining: Joining,
     /// True if invalid bytes have become U+FFFD already.
@@ -156,9 +156,8 @@ impl Entries {
         }
         if matches!(self.fallback, Fallback::Modified(_)) && self.undated > self.dated {
             all.push(if self.is_dated() { Assumption::FewTimes } else { Assumption::NoTimes });
-        }
-        if self.has_joined_record && !all.contains(&Assumption::IgnoredTimes) {
-            all.push(Assumption::JoinedRecords);
+        } else if !all.contains(&Assumption::IgnoredTimes) {
+            all.extend(self.line_without_time.map(Assumption::LineWithoutTime));
         }
         all.extend(self.has_unused_times.then_some(Assumption::UnusedTimes));
         all.extend(self.rotation.clone());
@@ -186,7 +185,7 @@ impl Entries {
             probe: None,
             probed_lines: 0,
             has_unused_times: false,
-            has_joined_record: false,
+            line_without_time: None,
             fallback: Fallback::Error,
             joining,
             is_converted,
@@ -219,10 +218,13 @@ impl Entries {
         let has_time = stated.is_some();
         let stated = stated.filter(|time| self.is_verbatim() || *time >= STATED_MIN);
         let continues = self.continues(&text, has_time);
+        let may_be_joined = matches!(self.joining, Joining::Likely) && self.is_dated() && (continues || !has_time);
+        if may_be_joined && self.line_without_time.is_none() && (!is_trace_line(&text) || looks_like_record(&text)) {
+            self.line_without_time = Some(self.lines);
+        }
         if let Some(open) =
             self.held.last_mut().filter(|open| continues && open.text.len() + text.len() < JOINED_BYTES_MAX)
         {
-            self.has_joined_record |= matches!(self.joining, Joining::Likely) && looks_like_record(&text);
             open.text.push('\n');
             open.text.push_str(&text);
             open.read_bytes += line.len() as u64;

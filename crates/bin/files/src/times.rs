@@ -105,7 +105,12 @@ impl Times {
         });
 
         let is_json = json.len() > dated;
-        if is_json && !self.has_own_field && !FIELDS.contains(&self.fields.first()) {
+        let has_unusual_field = !self.has_own_field && !FIELDS.contains(&self.fields.first());
+        if has_unusual_field && !is_json {
+            // Among records of text, such JSON is the body of a request, and its times are not the record's.
+            self.fields = Fields::usual();
+        }
+        if has_unusual_field && is_json {
             self.assume(Assumption::Position(format!("field {}", self.fields.first())));
         } else if let Some(leading) =
             leading.filter(|_| self.position.as_ref().is_some_and(|position| position.is_assumed))

@@ -24,7 +24,7 @@ levels! {
     2: "info" | "inf" | "information" | "informational" | "notice" | "note";
     3: "warn" | "wrn" | "warning";
     4: "error" | "err" | "erro" | "eror" | "fail" | "severe";
-    5: "critical" | "crit" | "alert" | "emerg" | "emergency" | "panic";
+    5: "critical" | "crit" | "alert" | "emerg" | "emergency" | "panic" | "dpanic";
     5: "fatal" | "ftl" | "fata";
 }
 

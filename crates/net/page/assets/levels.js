@@ -14,6 +14,7 @@ const NAMES = {
   emerg: 'critical',
   emergency: 'critical',
   panic: 'critical',
+  dpanic: 'critical',
   error: 'error',
   err: 'error',
   eror: 'error',

@@ -72,7 +72,12 @@ fn the_sample_decides_and_the_rest_follows() {
         ("a.log-20260616", "11:00:00 a\n12:00:00 b\n", "26-06-15 26-06-15", Some(date("2026-06-15"))),
         ("a-2024-05-06.log", "23:59:00 a\n00:01:00 b\n", "24-05-06 24-05-07", Some(date("2024-05-06"))),
         ("a", "up\nvalid since 2020-01-01~down\n", "26-06-15 26-06-15 26-06-15", Some(Assumption::NoTimes)),
-        ("a", "2026-01-01~WHERE a > '2026-01-01~2026-01-02~", "26-01-01 26-01-02", None),
+        (
+            "a",
+            "2026-01-01~WHERE a > '2026-01-01~2026-01-02~",
+            "26-01-01 26-01-02",
+            Some(Assumption::LineWithoutTime(2)),
+        ),
         ("a", "[2026-01-01~2020-01-01~[2026-01-01~", "26-01-01 26-01-01", Some(Assumption::IgnoredTimes)),
         ("a", "2026-01-01~02-Jan-2026~::1 - - [03/Jan/2026~", "26-01-01 26-01-02 26-01-03", None),
         (
@@ -83,19 +88,29 @@ fn the_sample_decides_and_the_rest_follows() {
         ),
         ("a", "1774019045 a\n1774019045 b\n1774019045 due (2020-01-01~", "26-03-20 26-03-20 26-03-20", None),
         ("a", "up\nthe start date is 2020-01-01~down\n", "26-06-15 26-06-15 26-06-15", Some(Assumption::NoTimes)),
-        ("a", "# Time: 2026-01-01~# User: a\nSELECT 1;\n# User: b\nSELECT 2;\n", "26-01-01 26-01-01", None),
+        (
+            "a",
+            "# Time: 2026-01-01~# User: a\nSELECT 1;\n# User: b\nSELECT 2;\n",
+            "26-01-01 26-01-01",
+            Some(Assumption::LineWithoutTime(2)),
+        ),
         (
             "a",
             "start\nbuild: 3.9 (default, 2021-02-28~2026-01-01~2026-01-02~",
             "26-01-01 26-01-01 26-01-01 26-01-02",
             None,
         ),
-        ("a", "[debug] 2026-01-01~[error] no time\nmore\n[debug] 2026-01-02~", "26-01-01 26-01-01 26-01-02", None),
+        (
+            "a",
+            "[debug] 2026-01-01~[error] no time\nmore\n[debug] 2026-01-02~",
+            "26-01-01 26-01-01 26-01-02",
+            Some(Assumption::LineWithoutTime(2)),
+        ),
         (
             "a",
             "INFO:web 2026-01-01~WARNING:web:a\n INFO b\nINFO:web 2026-01-02~INFO:web 2026-01-02~",
             "26-01-01 26-01-01 26-01-01 26-01-02 26-01-02",
-            None,
+            Some(Assumption::LineWithoutTime(2)),
         ),
         (
             "a",
@@ -103,7 +118,25 @@ fn the_sample_decides_and_the_rest_follows() {
             "26-01-01 26-01-02 26-01-03 26-01-04",
             None,
         ),
-        ("a", "[2026-01-01~  [10:00:01] other\n[2026-01-02~", "26-01-01 26-01-02", Some(Assumption::JoinedRecords)),
+        (
+            "a",
+            "[2026-01-01~  [10:00:01] other\n[2026-01-02~",
+            "26-01-01 26-01-02",
+            Some(Assumption::LineWithoutTime(2)),
+        ),
+        (
+            "a",
+            "2026-01-01~\tat a.B.c\n\nfailed to start\n2026-01-02~",
+            "26-01-01 26-01-02",
+            Some(Assumption::LineWithoutTime(4)),
+        ),
+        ("a", "2026-01-01~a.BError: no\n\tat a.B.c\n\n2026-01-02~", "26-01-01 26-01-02", None),
+        (
+            "a",
+            "2026-01-02~{\"updated_at\":\"2026-01-01T10:00:00\"}\n2026-01-03~",
+            "26-01-02 26-01-02 26-01-03",
+            Some(Assumption::LineWithoutTime(2)),
+        ),
         ("a", "Build started at 2026-01-01~a\nb\nc\n", "26-01-01 26-01-01 26-01-01", Some(Assumption::FewTimes)),
         ("a", "{\"ts\":1774019045}\n{\"ts\":1774019045,\"time\":1500000000}\n", "26-03-20 26-03-20", None),
     ] {

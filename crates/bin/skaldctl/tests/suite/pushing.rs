@@ -238,7 +238,7 @@ async fn a_folder_has_a_stream_for_each_log_and_is_sent_alike_again() {
 async fn a_dry_run_shows_the_decisions_and_a_push_sums_them_up() {
     let folder = tempfile::tempdir().unwrap();
     let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
-    write("a.log", "2024-01-01 10:00:00 a\nb\n2024-01-01 10:00:07 c\n");
+    write("a.log", "2024-01-01 10:00:00 a\n\tb\n2024-01-01 10:00:07 c\n");
     write("unclear.log", "01/02/2024 10:00:00 a\n");
     for number in 0..100 {
         for (kind, text) in [("binary", "\x01\x02"), ("empty", ""), ("text", "no time\n")] {

@@ -361,7 +361,8 @@ mod tests {
 
     #[test]
     fn comparisons_of_levels_become_lists() {
-        const WORST: &str = "(critical OR crit OR alert OR emerg OR emergency OR panic OR fatal OR ftl OR fata)";
+        const WORST: &str =
+            "(critical OR crit OR alert OR emerg OR emergency OR panic OR dpanic OR fatal OR ftl OR fata)";
         for (text, expect) in [
             ("a -level:>=FATAL b", "a -level:$ b"),
             ("(level:>err OR detected_level:>=critical) é", "(level:$ OR detected_level:$) é"),

@@ -47,9 +47,9 @@ impl Remark {
                 ("most lines have no time, and get that of a neighbour", None, Some("see --firstline"))
             }
             Assumption::IgnoredTimes => ("some timestamps do not fit the others, and are taken for text", None, None),
-            Assumption::JoinedRecords => (
-                "some lines that begin with a time or a level are joined to the line before",
-                None,
+            Assumption::LineWithoutTime(line) => (
+                "some lines have no time, and join the line before or take its time",
+                Some(format!("line {line}")),
                 Some("see --firstline"),
             ),
             Assumption::Rotation => {

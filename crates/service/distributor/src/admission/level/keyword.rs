@@ -49,8 +49,7 @@ fn is_exact_word(before: &[u8], word: &[u8], after: &[u8]) -> bool {
     }
 }
 
-/// Length of the start of a line, where loggers write the level. [`MARKED_WORDS`] and colours are recognised only
-/// there.
+/// Length of the start of a line, where loggers write the level. [`MARKED_WORDS`] are recognised only there.
 const START_BYTES: usize = 2 * LANES;
 
 /// [`pair_hash`] of the first two letters of each of [`WORDS`].
@@ -143,7 +142,7 @@ fn scan(line: &[u8]) -> Option<&'static str> {
         let (from, window) = next.map_or((line.len() - 1 - LANES, last), |window| (at, window));
         let found = match at {
             0..START_BYTES => in_window::<true>(line, from, word_begins(window, ALL, b'm')),
-            START_BYTES..HEADER_BYTES_MAX => in_window::<false>(line, from, word_begins(window, OF_HEADERS, 0)),
+            START_BYTES..HEADER_BYTES_MAX => in_window::<false>(line, from, word_begins(window, OF_HEADERS, b'm')),
             _ => in_window::<false>(line, from, word_begins(window, PLAIN, 0)),
         };
         if found.is_some() || next.is_none() {
@@ -202,7 +201,7 @@ fn word_at<const NEAR_START: bool>(line: &[u8], at: usize) -> Option<&'static st
     let (before, coloured) = match line[..at].last() {
         None => (b' ', false),
         Some(&byte) if opens(byte) => (byte, false),
-        _ if NEAR_START && ends_with_colour(&line[..at]) => (b' ', true),
+        _ if at < HEADER_BYTES_MAX && ends_with_colour(&line[..at]) => (b' ', true),
         _ => return delimited::level_at(line, at),
     };
     let rest = &line[at..];
@@ -239,6 +238,10 @@ mod tests {
             ("an ERROR here", Some("error")),
             ("errors everywhere, Warning: x", Some("warn")),
             ("[err]", Some("error")),
+            (
+                "2026-02-01 12:56:28 +0000 - scheduler.daemon.queued.runs.coordinator - \x1b[34mINFO\x1b[0m",
+                Some("info"),
+            ),
             ("stderr", None),
             ("information", None),
             ("informational debug", Some("debug")),

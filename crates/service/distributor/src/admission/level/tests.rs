@@ -227,6 +227,7 @@ fn headers_of_servers() {
         trace    [Sun Mar 01 12:00:00.123456 2026] [ssl:trace3] [pid 7] x
         error    [2026-03-01 12:00:00] production.ERROR: no info
         critical [2026-03-01T12:00:00.123456+00:00] app.EMERGENCY: x [] []
+        critical ts=1774019045.5 level=dpanic msg=x
         error    01-Mar-2026 12:00:00.123 SEVERE [main] org.example.Pool.start x
         error    SEVERE: x
         error    2026-03-01T12:00:00.123456+00:00 web-1 tomcat9[812]: 01-Mar-2026 12:00:00.123 SEVERE [main] x
