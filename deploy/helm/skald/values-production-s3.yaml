@@ -32,6 +32,10 @@ config:
   # Each size below sets a tenant's rate and stream limits. Values here take precedence.
   limits_config:
     reject_old_samples_max_age: 1w
+    # Lines are kept forever unless both this period and retention_enabled are set.
+    # retention_period: 30d
+  # compactor: {retention_enabled: true}
+  # ruler: {alertmanager_url: "http://alertmanager-operated.monitoring.svc:9093"}
 
 # Every component is pinned to availability zones. This reduces cross-zone traffic, and lets skald_cross_zone_bytes_total
 # measure it; see docs/high-availability.md. Replica counts are rounded up, so that each of a component's zones has the
