@@ -1,4 +1,6 @@
-//! The HTTP client: addresses, headers and error responses. All requests go through this module.
+//! The HTTP client: requests and error responses. All requests go through this module.
+
+mod options;
 
 use std::{
     fmt,
@@ -10,7 +12,7 @@ use anyhow::{Context, anyhow};
 use bytes::Bytes;
 use reqwest::{
     Method, RequestBuilder, Response, StatusCode, Upgraded, Url,
-    header::{self, HeaderMap, HeaderName, HeaderValue},
+    header::{self, HeaderValue},
     redirect::{Action, Attempt, Policy},
 };
 use serde::de::DeserializeOwned;
@@ -25,7 +27,9 @@ use tokio_tungstenite::{
     },
 };
 
-use crate::{access, cli::ServerArgs, error::Usage, notes, retry};
+pub(crate) use self::options::base;
+use self::options::{headers, with_proxy};
+use crate::{access, cli::ServerArgs, notes, retry};
 
 /// Longer parameters are sent as a form body. Many servers and proxies reject URLs of 8 KiB or more, while Loki accepts
 /// queries of 128 KiB.
@@ -317,17 +321,6 @@ fn redirect(attempt: Attempt<'_>) -> Action {
     Policy::default().redirect(attempt)
 }
 
-/// Begins a client that uses the chosen proxy.
-fn with_proxy(args: &ServerArgs) -> anyhow::Result<reqwest::ClientBuilder> {
-    let builder = reqwest::Client::builder();
-    let Some(url) = access::non_empty(&args.proxy_url) else {
-        return Ok(if args.ignores_proxy_variables { builder.no_proxy() } else { builder });
-    };
-    // The address may hold a password, so the message leaves it out.
-    let proxy = reqwest::Proxy::all(url).map_err(|_| anyhow!(Usage("--proxy-url is no address of a proxy".into())))?;
-    Ok(builder.proxy(proxy))
-}
-
 /// The innermost cause. The layers added by reqwest and hyper say only that something failed.
 fn root_cause(error: reqwest::Error) -> anyhow::Error {
     if let Some(refusal) = Refusal::find(&error) {
@@ -369,103 +362,9 @@ fn query_string(params: &Params<'_>) -> String {
     scratch.query().unwrap_or_default().to_owned()
 }
 
-/// Parses an address into a base URL for joining paths.
-pub(crate) fn base(addr: &str) -> anyhow::Result<Url> {
-    let invalid = |reason: &str| {
-        anyhow!(Usage(format!("the address {addr:?} {reason}, expected for example http://localhost:3100")))
-    };
-    // "localhost:3100" parses as an address whose scheme is localhost.
-    let with_scheme = if addr.contains("://") { addr.to_owned() } else { format!("http://{addr}") };
-    let mut url = Url::parse(&with_scheme).map_err(|error| invalid(&format!("is none ({error})")))?;
-    if !matches!(url.scheme(), "http" | "https") || url.host().is_none() {
-        return Err(invalid("is not one of http or https"));
-    }
-    url.set_query(None);
-    url.set_fragment(None);
-    // Without the slash, joining would replace the last part of the path.
-    if !url.path().ends_with('/') {
-        url.set_path(&format!("{}/", url.path()));
-    }
-    Ok(url)
-}
-
-fn headers(args: &ServerArgs) -> anyhow::Result<HeaderMap> {
-    let mut headers = HeaderMap::new();
-    let usage = |text: String| anyhow!(Usage(text));
-    if let Some(org_id) = args.org_id() {
-        let value = HeaderValue::from_str(&org_id).map_err(|_| usage(format!("{org_id:?} cannot be a tenant")))?;
-        headers.insert("x-scope-orgid", value);
-    }
-    for text in &args.headers {
-        let parsed = text.split_once(':').and_then(|(name, value)| {
-            let name = HeaderName::from_bytes(name.trim().as_bytes()).ok()?;
-            Some((name, HeaderValue::from_str(value.trim()).ok()?))
-        });
-        let (name, value) = parsed.ok_or_else(|| usage(format!("{text:?} is no header, expected 'Name: value'")))?;
-        headers.append(name, value);
-    }
-    if let Some(text) = access::authorization(args)? {
-        let value =
-            HeaderValue::from_str(&text).map_err(|_| usage("a bearer token is one line of ASCII".to_owned()))?;
-        let name = access::non_empty(&args.auth_header).unwrap_or("authorization");
-        let name: HeaderName =
-            name.parse().map_err(|_| usage(format!("--auth-header {name:?} is no name of a header")))?;
-        // An explicit `--header` overrides credentials from the environment.
-        headers.entry(name).or_insert(value);
-    }
-    if let Some(tags) = access::non_empty(&args.query_tags) {
-        let value = HeaderValue::from_str(tags).map_err(|_| usage(format!("--query-tags {tags:?} is not one line")))?;
-        headers.insert("x-query-tags", value);
-    }
-    if args.nocache {
-        headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
-    }
-    if args.no_optimizations {
-        headers.insert(NO_OPTIMIZATIONS, HeaderValue::from_static("true"));
-    }
-    Ok(headers)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn addresses() {
-        let cases = [
-            ("http://localhost:3100", Some("http://localhost:3100/loki/api/v1/labels")),
-            ("localhost:3100", Some("http://localhost:3100/loki/api/v1/labels")),
-            ("https://logs.example/a/b", Some("https://logs.example/a/b/loki/api/v1/labels")),
-            ("https://logs.example/a/?x=1#y", Some("https://logs.example/a/loki/api/v1/labels")),
-            ("ftp://x", None),
-            ("http://", None),
-            ("", None),
-        ];
-        for (addr, expect) in cases {
-            let got = base(addr).ok().map(|url| url.join("loki/api/v1/labels").unwrap().to_string());
-            assert_eq!(got.as_deref(), expect, "{addr}");
-        }
-    }
-
-    #[test]
-    fn headers_are_parsed() {
-        let of = |texts: &[&str]| {
-            let typed = texts.iter().map(|&text| text.to_owned()).collect();
-            let args = ServerArgs { org_id: Some("t".into()), headers: typed, ..ServerArgs::default() };
-            headers(&args).map(|map| map.iter().map(|(n, v)| format!("{n}={}", v.to_str().unwrap())).collect())
-        };
-        let cases: &[(&[&str], Option<&[&str]>)] = &[
-            (&[], Some(&["x-scope-orgid=t"])),
-            (&["Authorization: Basic a:b"], Some(&["x-scope-orgid=t", "authorization=Basic a:b"])),
-            (&["none"], None),
-            (&["a b: c"], None),
-            (&["a: b\nc"], None),
-        ];
-        for (texts, expect) in cases {
-            let got: Option<Vec<String>> = of(texts).ok();
-            assert_eq!(got, expect.map(|e| e.iter().map(|&s| s.to_owned()).collect()), "{texts:?}");
-        }
-    }
 
     #[test]
     fn parameters_are_encoded() {

@@ -15,6 +15,7 @@
 
 mod blocked_query;
 mod byte_size;
+mod checks;
 mod ingestion;
 mod limits;
 mod otlp;

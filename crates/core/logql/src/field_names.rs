@@ -87,6 +87,12 @@ pub fn words(name: &str) -> Vec<String> {
     words
 }
 
+/// Returns whether loggers use this name for the message of a line.
+pub fn is_of_message(name: &str) -> bool {
+    const NAMES: [&str; 9] = ["msg", "message", "_msg", "_message", "_m", "_mt", "short_message", "textpayload", "log"];
+    NAMES.iter().any(|known| known.eq_ignore_ascii_case(name))
+}
+
 /// Returns whether loggers use this name for a part of an error, such as `exception_class` or `attr_errMsg`.
 pub fn is_of_error(name: &str) -> bool {
     words(name)

@@ -20,21 +20,10 @@ const TEXT_BYTES_MAX: usize = 1024;
 /// Limit on each value in the summary of a line.
 const VALUE_BYTES_MAX: usize = 300;
 
-/// The names of a message, and of the fields that say where it comes from, in lower case.
-const MESSAGE_FIELDS: [&str; 12] = [
-    "msg",
-    "message",
-    "_msg",
-    "_message",
-    "_m",
-    "_mt",
-    "short_message",
-    "textpayload",
-    "log",
-    "event",
-    "body",
-    "fields_message",
-];
+/// Fields that only some loggers use for the message, in lower case.
+const OTHER_MESSAGE_FIELDS: [&str; 3] = ["event", "body", "fields_message"];
+
+/// Fields that say where a message comes from, in lower case.
 const CONTEXT_FIELDS: [&str; 5] = ["method", "path", "uri", "url", "status"];
 
 /// Number of fields in the summary of a line.
@@ -91,7 +80,7 @@ fn summary(line: &str) -> Option<String> {
         let is_counter = || field.value.iter().all(u8::is_ascii_digit) && !field.name.to_lowercase().ends_with("code");
         let rank = match field.value {
             b"" | b"false" | b"0" => return,
-            _ if is_in(&MESSAGE_FIELDS) => 0,
+            _ if field_names::is_of_message(field.name) || is_in(&OTHER_MESSAGE_FIELDS) => 0,
             _ if field_names::is_of_error(field.name) && !is_counter() => 1,
             _ if is_in(&CONTEXT_FIELDS) => CONTEXT,
             _ => return,

@@ -1,4 +1,4 @@
-//! What teams need to share a cluster: queries of all tenants, a tenant's limits, and the log of slow queries.
+//! Teams that share a cluster: queries of all tenants, a tenant's limits, and the log of slow queries.
 
 use anyhow::{Result, ensure};
 use reqwest::Method;

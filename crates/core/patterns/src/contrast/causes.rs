@@ -6,30 +6,16 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use super::{LEVEL_FIELDS, Lines, ValueLines, differs, gap, is_among, log_ratio};
+use skald_logql::field_names;
+
+use super::{LEVEL_FIELDS, Lines, ValueLines, differs, gap, is_among, log_ratio, stem};
 
 /// Further names of the level, in Python, Serilog, MongoDB and the journal.
 const OTHER_LEVEL_FIELDS: [&str; 4] = ["levelname", "_l", "s", "priority"];
 
-/// Fields with the text of a message or of an error, in lower case.
-const MESSAGE_FIELDS: [&str; 16] = [
-    "msg",
-    "message",
-    "_msg",
-    "_message",
-    "_m",
-    "_mt",
-    "short_message",
-    "textpayload",
-    "log",
-    "err",
-    "error",
-    "error_message",
-    "exception",
-    "exception_message",
-    "stacktrace",
-    "stack_trace",
-];
+/// Fields with the text of an error, in lower case.
+const ERROR_TEXT_FIELDS: [&str; 7] =
+    ["err", "error", "error_message", "exception", "exception_message", "stacktrace", "stack_trace"];
 
 /// Number of leading rises against which a fall in another field is tested, so that the work stays linear.
 const DILUTING_MAX: usize = 20;
@@ -75,7 +61,8 @@ pub fn causes_first(values: Vec<ValueLines>, sides: Comparison, is_label: impl F
 }
 
 pub(super) fn is_level_or_message(field: &str) -> bool {
-    [&LEVEL_FIELDS[..], &OTHER_LEVEL_FIELDS, &MESSAGE_FIELDS].iter().any(|names| is_among(names, field))
+    field_names::is_of_message(stem(field))
+        || [&LEVEL_FIELDS[..], &OTHER_LEVEL_FIELDS, &ERROR_TEXT_FIELDS].iter().any(|names| is_among(names, field))
 }
 
 fn kind(found: &ValueLines, totals: Lines) -> Kind {

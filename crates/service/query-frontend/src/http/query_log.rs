@@ -29,7 +29,7 @@ pub(super) struct QueryLine {
     range: Option<(i64, i64)>,
     /// The query and the bytes read.
     audit: Audit,
-    /// What the client claims: its tags, and Grafana's user, dashboard and panel.
+    /// The client's own claims: its tags, and Grafana's user, dashboard and panel.
     claims: [Option<HeaderValue>; 4],
     status: u16,
     error: Option<String>,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::source::Position;
 use crate::{error::Usage, table::counted, time::Range};
 
-/// What a copy has done so far.
+/// The progress of a copy.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct State {
     /// The query, the range as it was given, the source and the target.

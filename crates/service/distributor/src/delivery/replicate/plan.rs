@@ -8,7 +8,7 @@ use skald_ring::{Instance, QuorumTracker, RingError, RingView};
 use super::failures::Suspects;
 use crate::admission::PlacedBatch;
 
-/// Who gets which batches.
+/// The assignment of batches to ingesters.
 #[derive(Default)]
 pub(super) struct Plan {
     pub(super) groups: Vec<Group>,

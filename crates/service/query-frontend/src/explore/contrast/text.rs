@@ -1,4 +1,4 @@
-//! What a deep contrast compares in plain text, which has few fields: the patterns of its messages, and the host and the
+//! Plain text has few fields, so a deep contrast also compares the patterns of its messages, and the host and the
 //! program of a syslog header.
 //!
 //! A sample of the selected lines chooses the patterns, and shows the form of the header. Both are then counted in all lines.
