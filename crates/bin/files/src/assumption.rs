@@ -23,11 +23,12 @@ pub enum Assumption {
     NoTimes,
     /// Most entries have the time of a neighbour.
     FewTimes,
+    /// The number of the first line that begins an entry, and has the time of a neighbour.
+    BorrowedTime(u64),
     /// Some lines begin with a time that is taken for a part of a message.
     IgnoredTimes,
-    /// The number of the first line that has no time and may be a record of its own. Such a line is joined to its
-    /// predecessor, or gets its time.
-    LineWithoutTime(u64),
+    /// The number of the first line that was joined to its predecessor, and may be a record of its own.
+    JoinedLine(u64),
     /// The file has the name of a rotated file, but was written at the same time as another of that name.
     SideBySide,
     /// Only its name makes it a rotated file, since it comes through a pipe.

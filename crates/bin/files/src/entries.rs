@@ -14,7 +14,7 @@ use crate::{
     options::EntryOptions,
     records::Format,
     times::Times,
-    traces::{JOINED_BYTES_MAX, continues_trace, is_trace_line},
+    traces::{JOINED_BYTES_MAX, continues_trace, is_trace_line, of_one_container},
 };
 
 /// Entries before the first time, such as a header, wait for it up to this number.
@@ -70,8 +70,10 @@ pub struct Entries {
     probe: Option<Times>,
     probed_lines: usize,
     has_unused_times: bool,
-    /// See [`Assumption::LineWithoutTime`].
-    line_without_time: Option<u64>,
+    /// See [`Assumption::JoinedLine`].
+    first_joined: Option<u64>,
+    /// See [`Assumption::BorrowedTime`].
+    first_undated: Option<u64>,
     fallback: Fallback,
     joining: Joining,
     /// True if invalid bytes have become U+FFFD already.
@@ -156,8 +158,11 @@ impl Entries {
         }
         if matches!(self.fallback, Fallback::Modified(_)) && self.undated > self.dated {
             all.push(if self.is_dated() { Assumption::FewTimes } else { Assumption::NoTimes });
-        } else if !all.contains(&Assumption::IgnoredTimes) {
-            all.extend(self.line_without_time.map(Assumption::LineWithoutTime));
+        } else if self.is_dated() && !self.is_verbatim() {
+            all.extend(self.first_undated.map(Assumption::BorrowedTime));
+        }
+        if !all.contains(&Assumption::IgnoredTimes) {
+            all.extend(self.first_joined.map(Assumption::JoinedLine));
         }
         all.extend(self.has_unused_times.then_some(Assumption::UnusedTimes));
         all.extend(self.rotation.clone());
@@ -185,7 +190,8 @@ impl Entries {
             probe: None,
             probed_lines: 0,
             has_unused_times: false,
-            line_without_time: None,
+            first_joined: None,
+            first_undated: None,
             fallback: Fallback::Error,
             joining,
             is_converted,
@@ -218,13 +224,14 @@ impl Entries {
         let has_time = stated.is_some();
         let stated = stated.filter(|time| self.is_verbatim() || *time >= STATED_MIN);
         let continues = self.continues(&text, has_time);
-        let may_be_joined = matches!(self.joining, Joining::Likely) && self.is_dated() && (continues || !has_time);
-        if may_be_joined && self.line_without_time.is_none() && (!is_trace_line(&text) || looks_like_record(&text)) {
-            self.line_without_time = Some(self.lines);
-        }
         if let Some(open) =
             self.held.last_mut().filter(|open| continues && open.text.len() + text.len() < JOINED_BYTES_MAX)
         {
+            if self.first_joined.is_none() && matches!(self.joining, Joining::Likely) && !text.trim().is_empty() {
+                // Without times, only the indentation shows where a record begins.
+                let is_guess = self.stated.is_none() || !is_trace_line(&text) || looks_like_record(&text);
+                self.first_joined = is_guess.then_some(self.lines);
+            }
             open.text.push('\n');
             open.text.push_str(&text);
             open.read_bytes += line.len() as u64;
@@ -234,7 +241,10 @@ impl Entries {
             self.held.iter_mut().for_each(|entry| entry.timestamp = first);
         }
         let is_kept = self.is_verbatim() || !text.trim().is_empty();
-        self.undated += u64::from(self.times.is_some() && stated.is_none() && is_kept);
+        if self.times.is_some() && stated.is_none() && is_kept {
+            self.undated += 1;
+            self.first_undated.get_or_insert(self.lines);
+        }
         self.dated += u64::from(stated.is_some());
         self.stated = stated.or(self.stated);
         let timestamp = self.stated.unwrap_or(if let Fallback::Modified(time) = self.fallback { time } else { now });
@@ -260,12 +270,14 @@ impl Entries {
             Joining::AllBut(regex) => !regex.is_match(line),
             Joining::Likely => {
                 let start = self.held.last().map_or("", |open| &open.text);
+                let Some((start, line)) = of_one_container(start, line) else { return false };
                 // Text after a line of JSON would keep parsers from reading it.
                 if start.starts_with("{\"") && start.trim_end().ends_with('}') {
                     return false;
                 }
-                // Where records begin with a level, some may have no time.
-                if !is_dated && begins_with_level(line) && begins_with_level(start) {
+                // Where records begin with a level, some may have no time. An exception may quote another program's level.
+                if !is_dated && begins_with_level(line) && begins_with_level(start) && !start.contains("\nTraceback (")
+                {
                     self.dated_lead -= 1;
                     return false;
                 }
@@ -424,6 +436,17 @@ mod tests {
     fn entries_have_instants_of_their_own_and_no_endings() {
         assert_eq!(entries(false, Joining::Nothing, "a\nb\r\n\nc\r"), "5 a|6 b|7 |8 c\r");
         assert_eq!(entries(true, Joining::Nothing, "head\n@0\n@1\n@0\nx"), "0 head|1 @0|1000000000 @1|2 @0|3 x");
+    }
+
+    #[test]
+    fn lines_are_joined_within_their_container_and_their_traceback() {
+        for (has_times, input, expect) in [
+            (false, "web  | warn: A\nweb  |    b\ndb   |    c", "5 web  | warn: A\nweb  |    b|6 db   |    c"),
+            (true, "web | @0 a\nweb | b\ndb  | c", "0 web | @0 a\nweb | b|1 db  | c"),
+            (true, "ERROR @0\nTraceback (x):\nERROR: b", "0 ERROR @0\nTraceback (x):\nERROR: b"),
+        ] {
+            assert_eq!(entries(has_times, Joining::Likely, input), expect);
+        }
     }
 
     #[test]

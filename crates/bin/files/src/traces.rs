@@ -1,4 +1,4 @@
-//! Recognises the lines of stack traces.
+//! Recognises the lines that continue a record, such as stack traces.
 
 use std::sync::LazyLock;
 
@@ -21,4 +21,15 @@ pub(crate) fn is_trace_line(line: &str) -> bool {
 /// Returns whether `line` belongs to the entry that begins with `start`. Some loggers indent all of their lines.
 pub(crate) fn continues_trace(start: &str, line: &str) -> bool {
     is_trace_line(line) && !(start.starts_with(' ') && line.starts_with(' '))
+}
+
+/// Docker Compose writes the name of a container before each line, as in `web-1  | text`. Returns both texts without that
+/// prefix, or `None` if they are of two containers.
+pub(crate) fn of_one_container<'a>(start: &'a str, line: &'a str) -> Option<(&'a str, &'a str)> {
+    static PREFIX: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"^(?:\x1b\[[0-9;]+m)?([a-z][a-z0-9_.-]*) +\| ?(?:\x1b\[0m ?)?").expect("a constant pattern")
+    });
+    let Some(own) = PREFIX.captures(line) else { return Some((start, line)) };
+    let Some(first) = PREFIX.captures(start) else { return Some((start, line)) };
+    (first[1] == own[1]).then(|| (&start[first[0].len()..], &line[own[0].len()..]))
 }

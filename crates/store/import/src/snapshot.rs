@@ -92,7 +92,8 @@ impl Snapshot {
         let policy = MergePolicy::default();
         let is_settled = |end: Timestamp| end.later_by(policy.promote_grace) <= context.now();
         let day_ns = end.0 - start.0;
-        let shape = DayShape { windows: (day_ns / WINDOW_NS) as u64, raw_bytes: bytes, streams };
+        let shape =
+            DayShape { windows: (day_ns / WINDOW_NS) as u64, raw_bytes: bytes, streams, streams_of_windows: streams };
         let is_one_window = match entries.is_empty() {
             true => {
                 shape.suits_one_window(start, context.now(), &policy)

@@ -59,90 +59,71 @@ fn one_instant_in_many_formats() {
 
 #[test]
 fn the_sample_decides_and_the_rest_follows() {
-    let date = |text: &str| Assumption::Date(text.parse().unwrap());
+    use Assumption::{BorrowedTime, Date, FewTimes, IgnoredTimes, JoinedLine, NoTimes, Order, Year, Zone};
+    let date = |text: &str| Date(text.parse().unwrap());
     // `~` is a time of day and a message. The files were changed on 2026-06-15.
     for (name, text, expected, assumed) in [
-        ("a", "01/02/2026~13/02/2026~", "26-02-01 26-02-13", None),
-        ("a", "01/02/2026~01/03/2026~", "26-01-02 26-01-03", Some(Assumption::Order("month/day/year"))),
-        ("a", "Dec 31~Jan  1~Dec 31~Jan  1~", "25-12-31 26-01-01 25-12-31 26-01-01", Some(Assumption::Year(2025))),
-        ("a", "May  1~Sep  1~Jan  1~May  1~", "25-05-01 25-09-01 26-01-01 26-05-01", Some(Assumption::Year(2025))),
-        ("a", "Feb 28~Feb 29~", "24-02-28 24-02-29", Some(Assumption::Year(2024))),
-        ("a-20220102", "Dec 31~Jan  1~", "21-12-31 22-01-01", Some(Assumption::Year(2021))),
-        ("a", "23:59:00 a\n00:01:00 b\n", "26-06-14 26-06-15", Some(date("2026-06-14"))),
-        ("a.log-20260616", "11:00:00 a\n12:00:00 b\n", "26-06-15 26-06-15", Some(date("2026-06-15"))),
-        ("a-2024-05-06.log", "23:59:00 a\n00:01:00 b\n", "24-05-06 24-05-07", Some(date("2024-05-06"))),
-        ("a", "up\nvalid since 2020-01-01~down\n", "26-06-15 26-06-15 26-06-15", Some(Assumption::NoTimes)),
-        (
-            "a",
-            "2026-01-01~WHERE a > '2026-01-01~2026-01-02~",
-            "26-01-01 26-01-02",
-            Some(Assumption::LineWithoutTime(2)),
-        ),
-        ("a", "[2026-01-01~2020-01-01~[2026-01-01~", "26-01-01 26-01-01", Some(Assumption::IgnoredTimes)),
-        ("a", "2026-01-01~02-Jan-2026~::1 - - [03/Jan/2026~", "26-01-01 26-01-02 26-01-03", None),
-        (
-            "a",
-            "INFO 2026-01-01~| 7 | 8 | 2020-01-01~INFO 2026-01-02~",
-            "26-01-01 26-01-02",
-            Some(Assumption::IgnoredTimes),
-        ),
-        ("a", "1774019045 a\n1774019045 b\n1774019045 due (2020-01-01~", "26-03-20 26-03-20 26-03-20", None),
-        ("a", "up\nthe start date is 2020-01-01~down\n", "26-06-15 26-06-15 26-06-15", Some(Assumption::NoTimes)),
+        ("a", "01/02/2026~13/02/2026~", "26-02-01 26-02-13", vec![]),
+        ("a", "01/02/2026~01/03/2026~", "26-01-02 26-01-03", vec![Order("month/day/year")]),
+        ("a", "Dec 31~Jan  1~Dec 31~Jan  1~", "25-12-31 26-01-01 25-12-31 26-01-01", vec![Year(2025)]),
+        ("a", "May  1~Sep  1~Jan  1~May  1~", "25-05-01 25-09-01 26-01-01 26-05-01", vec![Year(2025)]),
+        ("a", "Feb 28~Feb 29~", "24-02-28 24-02-29", vec![Year(2024)]),
+        ("a-20220102", "Dec 31~Jan  1~", "21-12-31 22-01-01", vec![Year(2021)]),
+        ("a", "23:59:00 a\n00:01:00 b\n", "26-06-14 26-06-15", vec![date("2026-06-14")]),
+        ("a.log-20260616", "11:00:00 a\n12:00:00 b\n", "26-06-15 26-06-15", vec![date("2026-06-15")]),
+        ("a-2024-05-06.log", "23:59:00 a\n00:01:00 b\n", "24-05-06 24-05-07", vec![date("2024-05-06")]),
+        ("a", "up\nvalid since 2020-01-01~down\n", "26-06-15 26-06-15 26-06-15", vec![NoTimes]),
+        ("a", "2026-01-01~WHERE a > '2026-01-01~2026-01-02~", "26-01-01 26-01-02", vec![JoinedLine(2)]),
+        ("a", "[2026-01-01~2020-01-01~[2026-01-01~", "26-01-01 26-01-01", vec![IgnoredTimes]),
+        ("a", "2026-01-01~02-Jan-2026~::1 - - [03/Jan/2026~", "26-01-01 26-01-02 26-01-03", vec![]),
+        ("a", "INFO 2026-01-01~| 7 | 8 | 2020-01-01~INFO 2026-01-02~", "26-01-01 26-01-02", vec![IgnoredTimes]),
+        ("a", "1774019045 a\n1774019045 b\n1774019045 due (2020-01-01~", "26-03-20 26-03-20 26-03-20", vec![]),
+        ("a", "up\nthe start date is 2020-01-01~down\n", "26-06-15 26-06-15 26-06-15", vec![NoTimes]),
         (
             "a",
             "# Time: 2026-01-01~# User: a\nSELECT 1;\n# User: b\nSELECT 2;\n",
             "26-01-01 26-01-01",
-            Some(Assumption::LineWithoutTime(2)),
+            vec![BorrowedTime(4), JoinedLine(2)],
         ),
         (
             "a",
             "start\nbuild: 3.9 (default, 2021-02-28~2026-01-01~2026-01-02~",
             "26-01-01 26-01-01 26-01-01 26-01-02",
-            None,
+            vec![BorrowedTime(1)],
         ),
         (
             "a",
             "[debug] 2026-01-01~[error] no time\nmore\n[debug] 2026-01-02~",
             "26-01-01 26-01-01 26-01-02",
-            Some(Assumption::LineWithoutTime(2)),
+            vec![BorrowedTime(2), JoinedLine(3)],
         ),
         (
             "a",
             "INFO:web 2026-01-01~WARNING:web:a\n INFO b\nINFO:web 2026-01-02~INFO:web 2026-01-02~",
             "26-01-01 26-01-01 26-01-01 26-01-02 26-01-02",
-            Some(Assumption::LineWithoutTime(2)),
+            vec![BorrowedTime(2)],
         ),
         (
             "a",
             "warning 2026-01-01~  error 2026-01-02~   info 2026-01-03~warning 2026-01-04~",
             "26-01-01 26-01-02 26-01-03 26-01-04",
-            None,
+            vec![],
         ),
-        (
-            "a",
-            "[2026-01-01~  [10:00:01] other\n[2026-01-02~",
-            "26-01-01 26-01-02",
-            Some(Assumption::LineWithoutTime(2)),
-        ),
-        (
-            "a",
-            "2026-01-01~\tat a.B.c\n\nfailed to start\n2026-01-02~",
-            "26-01-01 26-01-02",
-            Some(Assumption::LineWithoutTime(4)),
-        ),
-        ("a", "2026-01-01~a.BError: no\n\tat a.B.c\n\n2026-01-02~", "26-01-01 26-01-02", None),
+        ("a", "[2026-01-01~  [10:00:01] other\n[2026-01-02~", "26-01-01 26-01-02", vec![JoinedLine(2)]),
+        ("a", "2026-01-01~\tat a.B.c\n\nfailed to start\n2026-01-02~", "26-01-01 26-01-02", vec![JoinedLine(4)]),
+        ("a", "2026-01-01~a.BError: no\n\tat a.B.c\n\n2026-01-02~", "26-01-01 26-01-02", vec![]),
         (
             "a",
             "2026-01-02~{\"updated_at\":\"2026-01-01T10:00:00\"}\n2026-01-03~",
             "26-01-02 26-01-02 26-01-03",
-            Some(Assumption::LineWithoutTime(2)),
+            vec![BorrowedTime(2)],
         ),
-        ("a", "Build started at 2026-01-01~a\nb\nc\n", "26-01-01 26-01-01 26-01-01", Some(Assumption::FewTimes)),
-        ("a", "{\"ts\":1774019045}\n{\"ts\":1774019045,\"time\":1500000000}\n", "26-03-20 26-03-20", None),
+        ("a", "Build started at 2026-01-01~a\nb\nc\n", "26-01-01 26-01-01 26-01-01", vec![FewTimes, JoinedLine(2)]),
+        ("a", "{\"ts\":1774019045}\n{\"ts\":1774019045,\"time\":1500000000}\n", "26-03-20 26-03-20", vec![]),
     ] {
         let mut read = read(name, &text.replace('~', " 10:00:00 up\n"), EntryOptions::default());
-        read.assumptions.retain(|assumption| *assumption != Assumption::Zone);
-        assert_eq!((&*times(&read, "%y-%m-%d"), read.assumptions), (expected, Vec::from_iter(assumed)), "{text}");
+        read.assumptions.retain(|assumption| *assumption != Zone);
+        assert_eq!((&*times(&read, "%y-%m-%d"), read.assumptions), (expected, assumed), "{text}");
     }
 }
 

@@ -22,6 +22,7 @@ use skald_wire::{
 use super::{
     Dispatcher,
     output::Limited,
+    output::TaskOutput,
     shards::{distribution_of, run_metric_task, run_metric_task_once, run_sharded},
     split::{self, StepSplit},
 };
@@ -90,7 +91,14 @@ fn compute_within<'a>(
                     let (context, shards) = (attempt.as_ref().unwrap_or(request), Some(division.join(&shards)));
                     match run_sharded(dispatcher, context, whole, shards, &mut stats).await {
                         Err(error) if !suits && error.is_out_of_memory() => (minds_pages, page_ns) = (false, 0),
-                        result => return Ok((vec![(all, result?)], stats)),
+                        Err(error) => return Err(error),
+                        Ok(result) => {
+                            // The result outlives the memory of the attempt.
+                            if attempt.is_some() {
+                                request.memory.charge(result.memory_bytes())?;
+                            }
+                            return Ok((vec![(all, result)], stats));
+                        }
                     }
                 }
             }

@@ -37,6 +37,8 @@ pub struct DayShape {
     pub raw_bytes: u64,
     /// Most streams that have rows around one time.
     pub streams: u64,
+    /// A lower bound on the sum of the windows' streams. Too high a number would join the day early, and for good.
+    pub streams_of_windows: u64,
 }
 
 impl DayShape {
@@ -46,7 +48,7 @@ impl DayShape {
         let page_of_each_stream = self.streams.saturating_mul(PAGE_BYTES);
         let is_cheap = self.raw_bytes.min(page_of_each_stream) <= policy.short_range_bytes_max
             || page_of_each_stream <= self.raw_bytes / self.windows.max(1) * WINDOWS_READ_MAX;
-        let is_sparse = self.raw_bytes / self.windows.max(1) < self.streams.saturating_mul(SPARSE_STREAM_BYTES);
+        let is_sparse = self.raw_bytes < self.streams_of_windows.saturating_mul(SPARSE_STREAM_BYTES);
         let grace = match (is_cheap, is_sparse) {
             (true, _) => policy.promote_grace,
             (false, true) => policy.sparse_streams_grace,
@@ -58,16 +60,27 @@ impl DayShape {
 
 /// Whether the `sections` of one tenant's day are promoted to one window at `now`.
 pub(super) fn should_promote(sections: &[&SectionEntry], now: Timestamp, policy: &MergePolicy) -> bool {
-    let windows: BTreeSet<_> = sections.iter().map(|section| section.key.window_start).collect();
+    // The sections of a window may all have the same streams.
+    let mut windows: BTreeMap<Timestamp, u64> = BTreeMap::new();
+    for section in sections {
+        let streams = windows.entry(section.key.window_start).or_default();
+        *streams = section.streams.max(*streams);
+    }
     if windows.len() < 2 {
         return false;
     }
+    let streams_of_windows = windows.values().copied().fold(0, u64::saturating_add);
     let sum =
         |size: fn(&SectionEntry) -> u64| sections.iter().map(|section| size(section)).fold(0, u64::saturating_add);
     let (windows, stored_bytes) = (windows.len() as u64, sum(|section| section.stored_bytes));
     let is_small = stored_bytes < policy.promote_bytes_max.saturating_mul(windows);
     let fits = stored_bytes <= policy.job_bytes_max && sum(SectionEntry::index_weight) <= policy.group_streams_max;
-    let shape = DayShape { windows, raw_bytes: sum(|section| section.raw_bytes), streams: peak_streams(sections) };
+    let shape = DayShape {
+        windows,
+        raw_bytes: sum(|section| section.raw_bytes),
+        streams: peak_streams(sections),
+        streams_of_windows,
+    };
     is_small && fits && shape.suits_one_window(day_of(&sections[0].key).window_start, now, policy)
 }
 
@@ -175,9 +188,9 @@ mod tests {
 
     #[test]
     fn a_day_of_nearly_empty_streams_is_promoted_after_two_days() {
-        let sections = day(12, 40, 1, 900);
-        for (days, expect) in [(2, false), (3, true)] {
-            let now = Timestamp(days * DAY_NS);
+        // Sections that overlap in time may have the same streams, as after a backfill.
+        for (overlapping, days, expect) in [(1, 2, false), (1, 3, true), (3, 3, false)] {
+            let (sections, now) = (day(12, 40, overlapping, 900), Timestamp(days * DAY_NS));
             assert_eq!(should_promote(&Vec::from_iter(&sections), now, &MergePolicy::default()), expect);
         }
     }

@@ -47,8 +47,11 @@ impl Remark {
                 ("most lines have no time, and get that of a neighbour", None, Some("see --firstline"))
             }
             Assumption::IgnoredTimes => ("some timestamps do not fit the others, and are taken for text", None, None),
-            Assumption::LineWithoutTime(line) => (
-                "some lines have no time, and join the line before or take its time",
+            Assumption::BorrowedTime(line) => {
+                ("some lines have no time, and get the time of a neighbour", Some(format!("line {line}")), None)
+            }
+            Assumption::JoinedLine(line) => (
+                "some lines are taken to continue the line before",
                 Some(format!("line {line}")),
                 Some("see --firstline"),
             ),
