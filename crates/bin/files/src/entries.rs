@@ -14,7 +14,7 @@ use crate::{
     options::EntryOptions,
     records::Format,
     times::Times,
-    traces::{JOINED_BYTES_MAX, continues_trace, is_trace_line, of_one_container},
+    traces::{JOINED_BYTES_MAX, continues_trace, ends_traceback, is_trace_line, of_one_container},
 };
 
 /// Entries before the first time, such as a header, wait for it up to this number.
@@ -229,7 +229,8 @@ impl Entries {
         {
             if self.first_joined.is_none() && matches!(self.joining, Joining::Likely) && !text.trim().is_empty() {
                 // Without times, only the indentation shows where a record begins.
-                let is_guess = self.stated.is_none() || !is_trace_line(&text) || looks_like_record(&text);
+                let is_trace = is_trace_line(&text) || ends_traceback(&open.text, &text);
+                let is_guess = self.stated.is_none() || !is_trace || looks_like_record(&text);
                 self.first_joined = is_guess.then_some(self.lines);
             }
             open.text.push('\n');
@@ -266,7 +267,10 @@ impl Entries {
     fn continues(&mut self, line: &str, is_dated: bool) -> bool {
         match &self.joining {
             Joining::Nothing => false,
-            Joining::Traces => (self.stated.is_some() && !is_dated) || is_trace_line(line),
+            Joining::Traces => {
+                let ends_trace = || self.held.last().is_some_and(|open| ends_traceback(&open.text, line));
+                is_trace_line(line) || !is_dated && (self.stated.is_some() || ends_trace())
+            }
             Joining::AllBut(regex) => !regex.is_match(line),
             Joining::Likely => {
                 let start = self.held.last().map_or("", |open| &open.text);
@@ -274,6 +278,9 @@ impl Entries {
                 // Text after a line of JSON would keep parsers from reading it.
                 if start.starts_with("{\"") && start.trim_end().ends_with('}') {
                     return false;
+                }
+                if !is_dated && ends_traceback(start, line) {
+                    return true;
                 }
                 // Where records begin with a level, some may have no time. An exception may quote another program's level.
                 if !is_dated && begins_with_level(line) && begins_with_level(start) && !start.contains("\nTraceback (")
@@ -443,6 +450,7 @@ mod tests {
         for (has_times, input, expect) in [
             (false, "web  | warn: A\nweb  |    b\ndb   |    c", "5 web  | warn: A\nweb  |    b|6 db   |    c"),
             (true, "web | @0 a\nweb | b\ndb  | c", "0 web | @0 a\nweb | b|1 db  | c"),
+            (false, "a\n  File \"a.py\"\nKeyboardInterrupt\nDone", "5 a\n  File \"a.py\"\nKeyboardInterrupt|6 Done"),
             (true, "ERROR @0\nTraceback (x):\nERROR: b", "0 ERROR @0\nTraceback (x):\nERROR: b"),
         ] {
             assert_eq!(entries(has_times, Joining::Likely, input), expect);
@@ -454,6 +462,7 @@ mod tests {
         for trace in [
             "failed\njava.io.IOException: no\n\tat a.B.c(B.java:1)\nCaused by: x\n\t... 3 more",
             "failed\nTraceback (most recent call last):\n  File \"a.py\"\nValueError: no",
+            "failed\nTraceback (most recent call last):\n  File \"a.py\"\n    f()\nshop.DoesNotExist: no",
             "panic: no\n\ngoroutine 1 [running]:\nmain.(*T).f(0x1)\n\t/a.go:1",
             "Error: no\n    at f (a.js:1) {\n  code: 1\n}",
         ] {

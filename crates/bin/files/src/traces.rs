@@ -23,6 +23,15 @@ pub(crate) fn continues_trace(start: &str, line: &str) -> bool {
     is_trace_line(line) && !(start.starts_with(' ') && line.starts_with(' '))
 }
 
+/// Returns whether `line` is the exception that ends the Python traceback in `start`. Its name may be anything.
+pub(crate) fn ends_traceback(start: &str, line: &str) -> bool {
+    let name = line.split(':').next().unwrap_or_default();
+    let is_name = name.chars().all(|it| it.is_alphanumeric() || "._".contains(it)) && name.contains(char::is_uppercase);
+    // A frame has up to three lines: its place, its code, and marks below the code.
+    let mut frame = start.rsplit('\n').take(3).take_while(|earlier| earlier.starts_with(' '));
+    is_name && frame.any(|earlier| earlier.starts_with("  File \""))
+}
+
 /// Docker Compose writes the name of a container before each line, as in `web-1  | text`. Returns both texts without that
 /// prefix, or `None` if they are of two containers.
 pub(crate) fn of_one_container<'a>(start: &'a str, line: &'a str) -> Option<(&'a str, &'a str)> {
