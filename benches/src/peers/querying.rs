@@ -42,10 +42,11 @@ pub(super) async fn compare(peers: &[Peer], queries: &[Query], range: &Range<i64
     eprintln!("comparing answers");
     let mut differences = Vec::new();
     for query in queries {
-        let (mut is_empty, range) = (true, &query.range(range));
+        let mut is_empty = true;
         for text in &query.texts {
             let mut answers = Vec::new();
             for peer in peers {
+                let range = &query.range(range, peer.address.product);
                 let body = peer.query(text, &query.form, range).await.with_context(|| query.title.clone())?;
                 answers
                     .push(Answer::read(peer.address.product, &query.form, &body).with_context(|| query.title.clone())?);
@@ -80,7 +81,7 @@ pub(super) async fn measure(
         for (query, cost) in queries.iter().zip(&mut costs) {
             let run = async |peer: &Peer| {
                 for text in &query.texts {
-                    peer.query(text, &query.form, &query.range(range)).await?;
+                    peer.query(text, &query.form, &query.range(range, peer.address.product)).await?;
                 }
                 Ok(())
             };

@@ -18,6 +18,8 @@ use std::ops::Range;
 
 use anyhow::{Context, Result, bail, ensure};
 
+use super::address::Product;
+
 pub(super) const MIX: &str = include_str!("../../peers/mix.txt");
 pub(super) const DASHBOARDS: &str = include_str!("../../peers/dashboards.txt");
 pub(super) const RECENT: &str = include_str!("../../peers/recent.txt");
@@ -81,9 +83,15 @@ pub(super) enum Check {
 }
 
 impl Query {
-    /// Returns the part of `all` seconds of data that the query covers.
-    pub(super) fn range(&self, all: &Range<i64>) -> Range<i64> {
-        self.seconds.map_or(all.start, |seconds| all.end - seconds)..all.end
+    /// Returns the range of a request to `product`, within `all` seconds of data.
+    pub(super) fn range(&self, all: &Range<i64>, product: Product) -> Range<i64> {
+        let Some(seconds) = self.seconds else { return all.clone() };
+        // A step of LogQL counts the lines before its time, and a bucket of LogsQL the lines after it.
+        let first_step = match self.form {
+            Form::Range { step } if product != Product::VictoriaLogs => step,
+            _ => 0,
+        };
+        all.end - seconds + first_step..all.end
     }
 }
 
@@ -177,6 +185,16 @@ mod tests {
         assert_eq!(texts, ["1x x", "1y y", "2x x", "2y y"]);
         assert_eq!(queries[0].group.as_deref(), Some("g"));
         assert_eq!(queries[0].check, Check::Ranks);
+    }
+
+    #[test]
+    fn both_languages_cover_the_same_lines_of_a_short_range() {
+        for (form, starts) in
+            [("range 60 over 300", [760, 700]), ("lines 9 over 300", [700, 700]), ("range 60", [0, 0])]
+        {
+            let query = &parse(&format!("n | {form}\na\nb")).unwrap()[0];
+            assert_eq!([Product::Skald, Product::VictoriaLogs].map(|it| query.range(&(0..1000), it).start), starts);
+        }
     }
 
     #[test]
