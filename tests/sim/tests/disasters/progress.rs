@@ -19,6 +19,9 @@ use crate::{
 /// Time that the cluster has to adapt to a fault.
 const SETTLED_AFTER: Duration = Duration::from_secs(20);
 
+/// The first seconds of that time, in each of which the frontends get queries.
+const SETTLING_ROUNDS: u64 = 8;
+
 /// Time for a round of pushes and queries. It is less than one call over a cut link takes.
 const ANSWER_DUE: Duration = Duration::from_millis(1_900);
 
@@ -43,15 +46,18 @@ pub(crate) fn check_start(cluster: &mut Cluster) -> Result<()> {
     Ok(())
 }
 
-/// Lets the cluster adapt to a fault that has just begun. Each frontend gets a query for each scheduler, since only a
-/// call starts probes.
+/// Lets the cluster adapt to a fault that has just begun. Only a call starts probes, so each frontend gets a query for each
+/// scheduler. A querier chooses its index gateway at random, so it takes several rounds until each has called each.
 pub(crate) fn settle(cluster: &mut Cluster) -> Result<()> {
-    for (_, server) in listed(cluster, Balancer::All, Role::Frontend)? {
-        for _ in 0..cluster.environment.scenario.zones {
-            cluster.client.ask_in_background(&server, any_question(&cluster.environment));
+    for _ in 0..SETTLING_ROUNDS {
+        for (_, server) in listed(cluster, Balancer::All, Role::Frontend)? {
+            for _ in 0..cluster.environment.scenario.zones {
+                cluster.client.ask_in_background(&server, any_question(&cluster.environment));
+            }
         }
+        cluster.run_for(Duration::from_secs(1))?;
     }
-    cluster.run_for(SETTLED_AFTER)
+    cluster.run_for(SETTLED_AFTER.saturating_sub(Duration::from_secs(SETTLING_ROUNDS)))
 }
 
 /// A cheap query that needs the ingesters, an index gateway and the bucket.

@@ -163,7 +163,10 @@ impl Start {
             clock: environment.clock.clone(),
             monotonic: environment.monotonic(),
             entropy: Arc::new(move || entropy.random()),
-            disk_usage: Arc::new(move || faults.has(full_disk).then_some(DiskSpace { used: 1.0, free_bytes: 0 })),
+            disk_usage: Arc::new(move || match faults.has(full_disk) {
+                true => Some(DiskSpace { used: 1.0, free_bytes: 0 }),
+                false => Some(DiskSpace { used: 0.0, free_bytes: 1 << 40 }),
+            }),
             terminate: CancellationToken::new(),
             registry: &mut registry,
         };
