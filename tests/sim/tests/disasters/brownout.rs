@@ -3,19 +3,21 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use skald_ring::{Health, RULER_RING};
+use skald_ring::{Health, RULER_RING, RingConfig};
 
 use crate::{cluster::Cluster, environment::Role, fault::Fault, scenario::Scenario, seeded::run_all};
 
 /// Several times as long as a process needs to give its work up.
-const LASTS: Duration = Duration::from_secs(40);
+const LASTS: Duration = Duration::from_secs(60);
 
 const FAULTS: [Fault; 4] =
     [Fault::RandomDelays(&[1, 2, 3, 4]), Fault::RandomDelays(&[0, 8]), Fault::RandomFailures(800), Fault::Outage];
 
 /// Runs three zones with `faults`. Fails once a process is unready, or a ruler hands its groups over.
 fn run_with(seed: u64, faults: &[Fault]) -> Result<Cluster> {
-    let mut cluster = Cluster::start(seed, Scenario::with_zones(seed))?;
+    // A peer needs some seconds to find the bucket slow, whatever the timeout. A short one would not wait for that.
+    let heartbeat_timeout = RingConfig::default().heartbeat_timeout;
+    let mut cluster = Cluster::start(seed, Scenario { heartbeat_timeout, ..Scenario::with_zones(seed) })?;
     cluster.run_for(Duration::from_secs(2))?;
     faults.iter().for_each(|fault| cluster.environment.begin(*fault));
     for _ in 0..LASTS.as_secs() {

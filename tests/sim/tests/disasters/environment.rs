@@ -31,9 +31,6 @@ use crate::{
 pub(crate) const INGESTERS: usize = 3;
 
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(500);
-const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(4);
-/// With zones it must exceed the timeouts of calls and probes, which are not scaled down.
-const ZONED_HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(20);
 pub(crate) const MEMTABLE_AGE: Duration = Duration::from_secs(2);
 pub(crate) const GRACE: Duration = Duration::from_secs(6);
 
@@ -131,8 +128,7 @@ impl Environment {
         let (true_clock, shared_faults) = (clock.clone(), Arc::clone(&faults));
         let error_ns = move || if shared_faults.lock().contains_key(&Fault::ClockAhead) { 365 * DAY } else { 0 };
         let store_clock = Clock::new(move || true_clock.now_ns() + error_ns());
-        let heartbeat_timeout = if scenario.has_zones() { ZONED_HEARTBEAT_TIMEOUT } else { HEARTBEAT_TIMEOUT };
-        let replication_factor = scenario.replication_factor;
+        let Scenario { replication_factor, heartbeat_timeout, .. } = scenario;
         Self {
             elapsed_ns,
             rng: Arc::new(Mutex::new(SmallRng::seed_from_u64(seed))),

@@ -59,6 +59,7 @@ pub(crate) struct Scenario {
     pub(crate) zones: usize,
     /// Whether replicas go to distinct zones of ingesters. These share one network.
     pub(crate) is_zone_aware: bool,
+    pub(crate) heartbeat_timeout: Duration,
     /// How many of [`RULES`] apply.
     pub(crate) rules: usize,
     /// Whether [`MISTAKEN_RULE`] applies to the processes that start.
@@ -108,7 +109,16 @@ impl Scenario {
 
     /// Three zones. Nothing is deleted, because a floor may not reach a zone that is cut off.
     pub(crate) fn with_zones(seed: u64) -> Self {
-        Self { zones: 3, peers: 3, has_deletes: false, has_bursts: false, ..Self::for_disaster(seed, 3) }
+        // It must exceed the timeouts of calls and probes, which are not scaled down.
+        let heartbeat_timeout = Duration::from_secs(20);
+        Self {
+            zones: 3,
+            peers: 3,
+            heartbeat_timeout,
+            has_deletes: false,
+            has_bursts: false,
+            ..Self::for_disaster(seed, 3)
+        }
     }
 
     pub(crate) fn has_zones(&self) -> bool {
@@ -122,6 +132,7 @@ impl Scenario {
             peers: 2,
             zones: 1,
             is_zone_aware: false,
+            heartbeat_timeout: Duration::from_secs(4),
             has_mistaken_rule: false,
             history_age: None,
             rules: rng.random_range(0..=RULES.len()),
