@@ -280,6 +280,7 @@ fn jobs_have_their_arguments_and_schedule() -> Result<()> {
     let config = "--config.file=/etc/skald/config.yaml --config.expand-env";
     for (name, arguments, schedule) in [
         ("skald-verify", format!("bucket verify {config}"), None),
+        ("skald-dismiss", format!("bucket dismiss --apply {config}"), None),
         ("skald-backup", format!("backup create --repo-config /etc/backup/repo.yaml {config}"), Some("0 3 * * *")),
         (
             "skald-import",

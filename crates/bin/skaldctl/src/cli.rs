@@ -286,6 +286,20 @@ mod tests {
         Cli::command().debug_assert();
     }
 
+    /// A job that the chart does not list gets no configuration, and would open a local folder instead of the bucket.
+    #[test]
+    fn the_chart_lists_the_commands_that_open_the_bucket() {
+        let template = include_str!("../../../../deploy/helm/skald/templates/jobs.yaml");
+        let opens_bucket = |command: &clap::Command| command.get_arguments().any(|arg| arg.get_id() == "object_prefix");
+        for group in Cli::command().get_subcommands() {
+            assert!(!opens_bucket(group), "{group}");
+            for command in group.get_subcommands() {
+                let quoted = format!("\"{group} {command}\"");
+                assert_eq!(template.contains(&quoted), opens_bucket(command), "{quoted}");
+            }
+        }
+    }
+
     #[test]
     fn usage() {
         let cases: &[(&str, bool)] = &[

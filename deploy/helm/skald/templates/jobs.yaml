@@ -60,8 +60,8 @@ spec:
                 - {{ ternary . (int64 .) (kindIs "string" .) | quote }}
                 {{- end }}
                 {{- /* Only commands that open the bucket accept the flags. */}}
-                {{- $opensBucket := "backup (create|restore)|bucket (verify|repair)|import loki|(catalog|segment) inspect" }}
-                {{- if regexMatch (printf "(^| )(%s)( |$)" $opensBucket) (join " " $job.args) }}
+                {{- $openBucket := list "backup create" "backup restore" "bucket verify" "bucket repair" "bucket dismiss" "import loki" "catalog inspect" "segment inspect" }}
+                {{- if regexMatch (printf "(^| )(%s)( |$)" (join "|" $openBucket)) (join " " $job.args) }}
                 - --config.file=/etc/skald/config.yaml
                 - --config.expand-env
                 {{- end }}
