@@ -36,7 +36,8 @@ impl LocalRules {
     }
 
     pub(super) async fn load(&self, tenant: Option<&TenantId>) -> io::Result<Loaded> {
-        self.load_with(tenant, Shared::load).await
+        let loaded = self.load_with(tenant, Shared::load).await;
+        loaded.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", self.shared.directory.display())))
     }
 
     /// Loads files that only add to other rules, and so must not stop those. A missing directory is empty. After any
@@ -185,6 +186,14 @@ mod tests {
         let loaded = LocalRules::new(folder.path().to_owned(), true).load(None).await.unwrap();
         assert_eq!(loaded.rules.keys().map(ToString::to_string).collect::<Vec<_>>(), ["t/f/a"]);
         assert_eq!(loaded.broken.len(), 1);
+    }
+
+    #[tokio::test]
+    async fn the_error_names_the_directory_that_cannot_be_read() {
+        let folder = tempfile::tempdir().unwrap();
+        let absent = folder.path().join("absent");
+        let error = LocalRules::new(absent.clone(), true).load(None).await.err().unwrap();
+        assert!(error.to_string().starts_with(&format!("{}: ", absent.display())), "{error}");
     }
 
     #[tokio::test]
