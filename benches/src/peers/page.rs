@@ -1,4 +1,4 @@
-//! Measures what Skald's search page sends, each request beside a chart of LogQL over the same lines.
+//! Measures what Skald's web UI sends, each request beside a chart of LogQL over the same lines.
 //!
 //! The other products have no such requests, so only the first server runs them.
 
@@ -66,7 +66,8 @@ fn path(request: &Request, range: &Range<i64>) -> String {
         Request::Contrast(query) => {
             let from = start.midpoint(end);
             let dragged = format!("start={from}&end={}", from + (end - start) / DRAGGED_DIVISOR);
-            format!("contrast?query={}&{dragged}&baseline_start={start}&baseline_end={end}", escape(query))
+            let baseline = format!("baseline_start={start}&baseline_end={end}");
+            format!("contrast?query={}&{dragged}&{baseline}&order=causes&deep=true&limit=6", escape(query))
         }
     }
 }
