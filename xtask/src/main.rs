@@ -7,7 +7,7 @@
 //! - `dev_cluster`: builds the binaries and runs a local cluster.
 //! - `chart_readme`: generates the Helm chart's README from the comments in its values.
 //! - `pictures`: takes the pictures of the manual.
-//! - `page_tools`: installs a browser and the checkers for the search page.
+//! - `page_tools`: installs a browser and the checkers for the web UI.
 //! - `senders`: installs the client libraries with which a cluster test pushes.
 //! - `servers`: installs Apache Kafka and Kubernetes' API server, and runs the tests that need them.
 //! - `guides`: installs Docker and Kubernetes, and runs the guides for Compose and minikube in containers.
@@ -97,7 +97,7 @@ enum Command {
     },
     /// Install helm and a validator of Kubernetes objects below the target folder, for the tests of the chart.
     DeployTools,
-    /// Install a browser, and the search page's linter and type checker below the target folder.
+    /// Install a browser, and the web UI's linter and type checker below the target folder.
     PageTools,
     /// Install MinIO and emulators of Azure's and Google's object stores below the target folder, for their tests.
     Emulators,

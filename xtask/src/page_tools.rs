@@ -1,4 +1,4 @@
-//! Installs the tools for the search page tests. Chromium and its driver come from the distribution. A type checker,
+//! Installs the tools for the web UI tests. Chromium and its driver come from the distribution. A type checker,
 //! a linter and Grafana's grammar of LogQL come from npm and go below the target directory.
 
 use std::path::Path;

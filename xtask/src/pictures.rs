@@ -1,4 +1,4 @@
-//! `cargo xtask pictures`: builds `skald` and runs `skald-pictures`, which belongs to the tests of the search page.
+//! `cargo xtask pictures`: builds `skald` and runs `skald-pictures`, which belongs to the tests of the web UI.
 
 use std::{path::Path, process::Command};
 

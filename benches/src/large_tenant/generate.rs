@@ -27,8 +27,8 @@ const SECTION_PAGES: usize = 315;
 const SERVICE_STREAMS: usize = 48;
 const LEVELS: [&str; 3] = ["info", "warn", "error"];
 
-/// Fills the filesystem bucket in `directory` with the `seconds`. Returns the number of sections. With `page_bytes`, they
-/// have as many pages as real ones, of that size and with text filters.
+/// Fills the filesystem store in `directory` with the `seconds`. Returns the number of sections. With `page_bytes`,
+/// they have as many pages as real ones, of that size and with text filters.
 pub(super) async fn fill(directory: &Path, seconds: Range<i64>, page_bytes: Option<usize>) -> Result<usize> {
     let now = Timestamp(seconds.end * SECOND_NS);
     let mut streams: Vec<Labels> = (0..SECTIONS * SECTION_STREAMS).map(stream).collect();

@@ -415,7 +415,7 @@ pub(crate) async fn users_are_tenants(cluster: &Cluster) -> Result<()> {
     ensure!(get(url.clone()).await?.0 == 401, "nobody must log in");
     // The web UI contains no data. The browser prompts for credentials when the page requests lines.
     let (status, page) = get(format!("{}/", gateway.url)).await?;
-    ensure!(status == 200 && page.contains("<title>Skald</title>"), "no search page: {status} {page}");
+    ensure!(status == 200 && page.contains("<title>Skald</title>"), "no web UI: {status} {page}");
     let request = Access::default().http()?.build()?.get(url).header("x-scope-orgid", "another");
     let response = request.basic_auth("deploy", Some("let-me-in")).send().await?.text().await?;
     ensure!(response.contains("gateway"), "not the labels of the user's tenant: {response}");

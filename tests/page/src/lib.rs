@@ -1,4 +1,4 @@
-//! Support code for the search page tests: a browser and a server for each test.
+//! Support code for the web UI tests: a browser and a server for each test.
 //!
 //! - [`Browser`]: Chromium, controlled through WebDriver.
 //! - [`Skald`]: the all-in-one binary on a loopback address.

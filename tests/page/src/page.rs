@@ -1,4 +1,4 @@
-//! Steps on the search page that many tests take.
+//! Steps in the web UI that many tests take.
 
 use anyhow::{Result, ensure};
 use serde_json::json;

@@ -41,7 +41,7 @@ impl Skald {
         Ok(server)
     }
 
-    /// URL of the search page.
+    /// URL of the web UI.
     pub fn url(&self) -> String {
         format!("http://{}:3100", self.address)
     }

@@ -1,4 +1,4 @@
-//! End-to-end tests of the search page, each with a browser and its own server, and of Grafana's requests.
+//! End-to-end tests of the web UI, each with a browser and its own server, and of Grafana's requests.
 
 mod causes;
 mod counting;

@@ -86,7 +86,7 @@ async fn the_list_follows_rights_and_selectors() -> Result<()> {
     server.set(&format!("-auth.users_file={}", file.display()));
     server.restart().await?;
 
-    for (name, expect) in [("ann", "needs the right read_rules"), ("bob", "MailOnly")] {
+    for (name, expect) in [("ann", "needs the permission read_rules"), ("bob", "MailOnly")] {
         let browser = Browser::start(1280, 900).await?;
         let login = server.url().replace("://", &format!("://{name}:{name}@"));
         browser.open(&format!("{login}/loki/api/v1/whoami")).await?;

@@ -217,7 +217,7 @@ pub struct Limits {
     /// Default `0B`. A query fails if it would read more than this. The amount is estimated before the query runs, and
     /// counted while it does. `0` means no limit.
     pub max_query_bytes_read: ByteSize,
-    /// Default `512MB`. A query fails if one of its subqueries needs more memory than this in a querier. With `0`, only
+    /// Default `512MB`. A query fails if one of its tasks needs more memory than this in a querier. With `0`, only
     /// `common.memory_limit` applies.
     pub max_query_memory: ByteSize,
     /// Default none. A query gets 400 unless each of its selectors names all of these labels.
@@ -228,12 +228,12 @@ pub struct Limits {
     pub blocked_queries: Vec<BlockedQuery>,
 
     // --- query execution
-    /// Default `1h`. Queries are split by time into subqueries of this length. Shorter subqueries allow more parallel
+    /// Default `1h`. Queries are split by time into tasks of this length. Shorter tasks allow more parallel
     /// work and more reuse of cached results. `0s` disables splitting.
     pub split_queries_by_interval: Period,
-    /// Default `32`. At most this many subqueries of one query run concurrently. It cannot be `0`.
+    /// Default `32`. At most this many tasks of one query run concurrently. It cannot be `0`.
     pub max_query_parallelism: u32,
-    /// Default `600MB`. A subquery that would read more than this is sharded among queriers: by streams for metric
+    /// Default `600MB`. A task that would read more than this is sharded among queriers: by streams for metric
     /// queries, and by time for log queries. A smaller size gives faster responses while queriers are idle, but more
     /// work in total. With `0`, metric queries are not sharded, and log queries use a built-in size.
     pub tsdb_max_bytes_per_shard: ByteSize,

@@ -33,7 +33,7 @@ const STATES = ['firing', 'failing', 'pending', 'unknown', 'inactive', 'recordin
 
 /** Reasons for the statuses that a retry does not change. @type {Record<number, string>} */
 export const REFUSALS = {
-  403: 'Listing rules needs the right read_rules.',
+  403: 'Listing rules needs the permission read_rules.',
   404: 'No ruler answers at this address. Open the page through the gateway, and check ruler.enable_api.',
 };
 

@@ -16,7 +16,7 @@ const SERVICES_MAX = 8;
 
 const ERRORS = '| detected_level=~"error|critical|fatal"';
 
-/** Returns the list, whose content follows. It stays empty without a ruler, or without the right to read rules. @param {AbortSignal} signal */
+/** Returns the list, whose content follows. It stays empty without a ruler, or without the permission to read rules. @param {AbortSignal} signal */
 export function firingAlerts(signal) {
   const root = el('div', { id: 'firing' });
   const fill = async () => {

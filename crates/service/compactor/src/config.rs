@@ -42,7 +42,7 @@ pub struct CompactorConfig {
     /// Time after which the log of a silent writer outside the ring is sealed. If too short, a returning writer must
     /// start a new log. If too long, every compactor keeps polling for its next object.
     pub seal_after: Duration,
-    /// Percentage of a directory store's disk above which the oldest rows go. 0 sets no limit.
+    /// Percentage of a filesystem store's disk above which the oldest rows go. 0 sets no limit.
     pub disk_percent: u32,
     /// Percentage of that disk from which ingesters refuse pushes. It is freed before that.
     pub refusal_percent: u32,

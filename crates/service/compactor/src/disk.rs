@@ -1,4 +1,4 @@
-//! The disk of a directory store: how full it may get, and how much a job may write to it. No I/O.
+//! The disk of a filesystem store: how full it may get, and how much a job may write to it. No I/O.
 
 use serde::Serialize;
 

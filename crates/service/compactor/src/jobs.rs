@@ -15,7 +15,7 @@
 //! - `gc`: deletes unreferenced objects.
 //! - `tidy`: archives settled delete requests, and retires ended logs.
 //! - `usage`: merges the usage of past days, and applies retention to it.
-//! - `reclaim`: frees the disk of a directory store, with the help of the others.
+//! - `reclaim`: frees the disk of a filesystem store, with the help of the others.
 //!
 //! Each job is a struct with its own state between rounds, and only `cut` and `reclaim` use others. A job selects the work;
 //! [`Context`] rewrites and commits it. Labels such as C2 refer to the protocol in `docs/format/catalog.md`.

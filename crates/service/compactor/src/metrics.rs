@@ -105,8 +105,8 @@ impl CompactorMetrics {
                 "skald_compactor_catalog_root_bytes",
                 "Approximate size of the catalog's root, which may have 128 MiB",
             ),
-            disk_used: registry.metric("skald_compactor_store_disk_used_bytes", "Use of a directory store's disk"),
-            disk_size: registry.metric("skald_compactor_store_disk_size_bytes", "Size of a directory store's disk"),
+            disk_used: registry.metric("skald_compactor_store_disk_used_bytes", "Use of a filesystem store's disk"),
+            disk_size: registry.metric("skald_compactor_store_disk_size_bytes", "Size of a filesystem store's disk"),
             losses: registry.metric("skald_compactor_losses", losses),
         }
     }

@@ -168,7 +168,7 @@ impl JobQueues {
         round.finish()
     }
 
-    /// Runs all queues, and frees the disk of a directory store before and after.
+    /// Runs all queues, and frees the disk of a filesystem store before and after.
     async fn run_with_room(&self) -> Result<FoldSummary, CompactError> {
         let Some(reclaimer) = &self.reclaimer else { return self.run_all().await };
         let mut round = Round::default();

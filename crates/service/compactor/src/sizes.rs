@@ -28,7 +28,7 @@ const DISK_WARNING_PERCENT: u64 = 80;
 /// Runs that may be copies are merged ahead of their time once they fill one part in this many of a tenant's size.
 const OVERLAP_DIVISOR: u64 = 10;
 
-/// Measures the disk of a directory store. May block. Returns `None` if that fails.
+/// Measures the disk of a filesystem store. May block. Returns `None` if that fails.
 pub type MeasureDisk = Arc<dyn Fn() -> Option<DiskSpace> + Send + Sync>;
 
 /// The limits on sizes.

@@ -21,7 +21,7 @@ const DISK_FREE_BYTES: u64 = 2 << 30;
 /// Four memtables of the usual size, or two of the largest: one is uploaded while the next is filled.
 const FROZEN_BYTES_MAX: u64 = 256 << 20;
 
-/// Beside a directory store, a memtable takes at most one part of the disk in this many. Its flush, and then its fold,
+/// Beside a filesystem store, a memtable takes at most one part of the disk in this many. Its flush, and then its fold,
 /// must fit into the space at which pushes are refused.
 const MEMTABLE_DISK_DIVISOR: u64 = 32;
 

@@ -92,7 +92,7 @@ pub trait BlobStore: Send + Sync + 'static {
     async fn list(&self, prefix: &str, start_after: Option<&str>, limit: usize) -> Result<Vec<BlobMeta>, BlobError>;
 
     /// Deletes the objects, ignoring missing ones. After an error, any of them may have been deleted.
-    /// In a directory store, a key that names an empty directory removes it.
+    /// In a filesystem store, a key that names an empty directory removes it.
     async fn delete(&self, keys: &[String]) -> Result<(), BlobError>;
 }
 

@@ -20,7 +20,7 @@
 //! cluster/clock                         no content; its modification time is the bucket's time
 //! cluster/time                          recent readings of that time
 //! cluster/periods                       retention periods that have held
-//! cluster/reserve                       space that a directory store keeps for commits
+//! cluster/reserve                       space that a filesystem store keeps for commits
 //! cluster/id                            the id that ties volumes to this bucket
 //! ```
 

@@ -1,5 +1,5 @@
 //! The room of the disk cache on its disk, which it shares with the machine, and perhaps the write-ahead log or a
-//! directory store.
+//! filesystem store.
 
 use std::{
     fs,

@@ -16,7 +16,7 @@ pub(crate) struct BucketArgs {
     /// Replace ${NAME} in the configuration file with environment variables, as the servers do
     #[arg(long = "config.expand-env", alias = "config-expand-env", requires = "config_file")]
     pub(crate) expand_env: bool,
-    /// Folder of a filesystem bucket (storage_config.filesystem.directory)
+    /// Folder of a filesystem store (storage_config.filesystem.directory)
     #[arg(long, value_name = "FOLDER", conflicts_with = "config_file")]
     pub(crate) folder: Option<PathBuf>,
     /// Prefix of the cluster's objects in the bucket (storage_config.object_prefix)
@@ -60,7 +60,7 @@ pub(crate) struct VerifyArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct RepairArgs {
-    /// Carry out the plan: rebuild a lost catalog, and give up the unreadable rows that have no replica
+    /// Carry out the plan: rebuild a lost catalog, and give up the unreadable lines that have no replica
     #[arg(long, alias = "yes")]
     pub(crate) apply: bool,
     #[command(flatten)]

@@ -9,8 +9,8 @@ use skald_limits::Period;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct QuerierConfig {
-    /// Default `4`. A querier executes this many subqueries (the parts of a split query) concurrently. Subqueries that
-    /// wait for the bucket do not count. Use about two per core. It cannot be `0`.
+    /// Default `4`. A querier executes this many tasks (the parts of a query, which Loki calls subqueries)
+    /// concurrently. Tasks that wait for the bucket do not count. Use about two per core. It cannot be `0`.
     pub max_concurrent: u32,
     /// Default `false`. If true, a query may name several tenants, as in `X-Scope-OrgID: a|b`. Its streams then get the
     /// label `__tenant_id__`. This setting is read by query frontends. Selectors and groupings see that label, but

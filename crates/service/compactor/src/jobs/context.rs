@@ -43,7 +43,7 @@ pub(crate) struct Context {
     pub(crate) workers: Workers,
     /// Held for reading while a job has output that no root references yet.
     pub(crate) rewriting: Arc<RwLock<()>>,
-    /// The settings, with jobs no larger than the disk of a directory store allows.
+    /// The settings, with jobs no larger than the disk of a filesystem store allows.
     pub(crate) config: CompactorConfig,
     /// The settings as they were given.
     pub(crate) configured: Arc<CompactorConfig>,
@@ -128,7 +128,7 @@ impl Context {
         inspect(&**self.state.catalog().store(), object, entries).await
     }
 
-    /// Fails if the output of `groups` would fill the disk of a directory store, and so stop pushes and commits.
+    /// Fails if the output of `groups` would fill the disk of a filesystem store, and so stop pushes and commits.
     async fn check_room(&self, groups: &[Group], rules: &Rules) -> Result<(), CompactError> {
         let Some(disk) = self.sizes.disk().await else { return Ok(()) };
         let needed = rules.kept_bytes(groups.iter().flat_map(|group| &group.inputs).map(|input| &input.section));

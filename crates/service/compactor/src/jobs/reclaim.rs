@@ -1,4 +1,4 @@
-//! Disk reclamation: frees the disk of a directory store, before ingesters refuse pushes.
+//! Disk reclamation: frees the disk of a filesystem store, before ingesters refuse pushes.
 //!
 //! It takes the cheapest step that helps, deletes what that has replaced, and measures again: garbage, then expired
 //! rows, then copies, and only then the oldest rows. Each step fits into the space that is left. It has a task of its

@@ -111,7 +111,7 @@ impl Spool {
 fn append(file: &mut Option<NamedTempFile>, directory: &Path, bytes: &[u8]) -> io::Result<()> {
     let file = match file {
         Some(file) => file,
-        // A filesystem bucket may keep this very file as the object, so others must be able to read it.
+        // A filesystem store may keep this very file as the object, so others must be able to read it.
         None => {
             let permissions = Permissions::from_mode(0o666);
             file.insert(Builder::new().prefix(FILE_PREFIX).permissions(permissions).tempfile_in(directory)?)

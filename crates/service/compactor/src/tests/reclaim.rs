@@ -1,4 +1,4 @@
-//! A directory store on a disk that fills up.
+//! A filesystem store on a disk that fills up.
 
 use std::{
     sync::{

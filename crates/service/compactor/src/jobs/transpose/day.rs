@@ -172,7 +172,7 @@ pub(super) async fn delete(catalog: &Catalog, folder: &str) -> Result<(), Compac
     objects.retain(|object| object != folder);
     if !objects.is_empty() {
         catalog.store().delete(&objects).await?;
-        // A directory store keeps empty folders.
+        // A filesystem store keeps empty folders.
         catalog.store().delete(&[folder.trim_end_matches('/').to_owned()]).await?;
     }
     Ok(())
