@@ -195,6 +195,10 @@ impl Checks {
 
         let compactors = cluster.processes().iter().filter(|process| process.service() == Service::Compactor);
         let compactor = compactors.cycle().nth(number).context("a compactor")?;
+        // A gateway that the compactor does not know yet gets the request by gossip, a moment after the response.
+        for gateway in cluster.names(Service::IndexGateway) {
+            compactor.wait_for_ring_state(&gateway, "ACTIVE", TIMEOUT).await?;
+        }
         let mut url = reqwest::Url::parse(&(compactor.http_url() + "/loki/api/v1/delete"))?;
         let query = format!(r#"{{app="shop"}} |= "secret {number} ""#);
         url.query_pairs_mut().append_pair("query", &query).append_pair("start", "1700000000");
