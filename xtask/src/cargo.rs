@@ -43,9 +43,9 @@ pub(crate) fn cargo(arguments: &[&str]) -> Command {
 }
 
 /// Returns the options that make jemalloc ask for huge pages, if the kernel gives them only on request. They spare the
-/// compiler page faults, and cost some memory.
+/// compiler page faults, and cost some memory. The kernel clears a whole huge page at each fault, so freed pages are kept.
 fn huge_page_options(modes: &str) -> Option<&'static str> {
-    modes.contains("[madvise]").then_some("thp:always,metadata_thp:always")
+    modes.contains("[madvise]").then_some("thp:always,dirty_decay_ms:-1")
 }
 
 /// The workspace root.

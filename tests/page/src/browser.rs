@@ -30,7 +30,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(30);
 const PORTS_MAX: usize = 10;
 
 /// Flags that disable the window, the GPU and background activity. Over a pipe, the browser notices if its driver dies.
-const ARGUMENTS: [&str; 7] = [
+const ARGUMENTS: [&str; 8] = [
     "--remote-debugging-pipe",
     "--headless=new",
     "--disable-gpu",
@@ -38,6 +38,8 @@ const ARGUMENTS: [&str; 7] = [
     "--disable-quic",
     "--disable-component-update",
     "--disable-background-networking",
+    // The address bar's popups are pages of their own, and loading them doubles the CPU time of a start.
+    "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup",
 ];
 
 /// The JSON key of element references in WebDriver.
