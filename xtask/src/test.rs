@@ -54,7 +54,7 @@ pub(crate) fn run(root: &Path, long: bool) -> Result<()> {
 
 /// Prints the run's time, disk and installation requirements before anything is changed.
 fn announce(missing: &[&str], target: &Path, long: bool) {
-    let time = if long { "some hours" } else { "30 minutes for each stage, after `cargo xtask run`" };
+    let time = if long { "some hours" } else { "10 to 30 minutes for each stage, after `cargo xtask run`" };
     let packages = match missing {
         [] => "nothing, so root is not needed".to_owned(),
         _ if system::can_install() => format!("{} (their services are stopped and disabled)", missing.join(", ")),
