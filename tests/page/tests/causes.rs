@@ -13,7 +13,10 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{first_hour::save_as, rules::next_message};
+use crate::{
+    first_hour::{save_as, write_name},
+    rules::next_message,
+};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -101,7 +104,7 @@ async fn from_the_example_to_its_cause_and_to_an_alert_with_its_lines() -> Resul
     }
 
     browser.click("#alert", "").await?;
-    browser.write("Without lines").await?;
+    write_name(&browser, "Without lines").await?;
     browser.click("dialog label", "Include the latest").await?;
     browser.click("dialog button", "Save").await?;
     let alert = next_alert(&direct).await?;

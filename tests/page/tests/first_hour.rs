@@ -93,8 +93,14 @@ async fn one_click_pushes_the_example_as_the_tenant_and_within_its_limits() -> R
     Ok(())
 }
 
+/// The dialog of an alert is fetched on its first use, and keys would go to the page until it has opened.
+pub(crate) async fn write_name(browser: &Browser, name: &str) -> Result<()> {
+    browser.until("document.activeElement.matches('.naming .name input')").await?;
+    browser.write(name).await
+}
+
 pub(crate) async fn save_as(browser: &Browser, name: &str) -> Result<()> {
-    browser.write(name).await?;
+    write_name(browser, name).await?;
     browser.press(Key::Enter).await?;
     browser.shows(".naming", "Saved.").await
 }
