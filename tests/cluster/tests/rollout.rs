@@ -2,7 +2,7 @@
 //! entry on shutdown (`unregister_on_shutdown: false`). They leave permanently only after
 //! `prepare_shutdown`.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use skald_testkit::{Cluster, Load, Service, Topology};
@@ -29,8 +29,13 @@ async fn rollout_of_every_service() -> Result<()> {
     load.wait_for(200, TIMEOUT).await?;
     for service in Service::ALL {
         for name in cluster.names(service) {
-            cluster.process(&name)?.restart(TIMEOUT).await?;
+            let process = cluster.process(&name)?;
+            process.stop().await?;
+            let started = Instant::now();
+            process.start()?;
+            process.wait_ready(TIMEOUT).await?;
             if service == Service::IndexGateway {
+                ensure!(started.elapsed() >= Duration::from_secs(2), "it serves before the compactors can know it");
                 // There is only one gateway, so queries fail until gossip has announced its return.
                 for querier in cluster.names(Service::Querier) {
                     cluster.process(&querier)?.wait_for_ring_state(&name, "ACTIVE", TIMEOUT).await?;

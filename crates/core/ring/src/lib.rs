@@ -46,7 +46,7 @@ mod tests;
 
 pub use codec::{DecodeError, SENDER_BYTES_MAX, decode, decode_message};
 pub use config::RingConfig;
-pub use floor::{FLOOR_SLOTS, Floors, floor_name, floor_slot};
+pub use floor::{FLOOR_SLOTS, Floors, SPREAD_TIME, floor_name, floor_slot};
 pub use forget::{AutoForget, FORGET_AFTER_TIMEOUTS, auto_forget};
 pub use health::{Health, HealthCheck};
 pub use identity::{ADDRESSED_PREFIX, CLUSTER_HEADER, Callee, ClusterTag, INCARNATION_HEADER, Incarnation, Sender};

@@ -17,7 +17,7 @@ use std::{sync::Arc, time::Duration};
 use futures::future::join_all;
 use parking_lot::Mutex;
 use skald_catalog::{Root, SHARD_ZERO, Shard};
-use skald_ring::{Instance, floor_name};
+use skald_ring::{Instance, SPREAD_TIME, floor_name};
 use skald_runtime::Clock;
 use skald_wire::{
     api::{ClientFactory, GatewayApi},
@@ -62,7 +62,7 @@ impl Notifier {
 
     /// Announces `root`, and waits until no query can miss its delete requests.
     pub(crate) async fn publish(&self, root: &Root) {
-        let spread_at = Instant::now() + PUSH_TIMEOUT;
+        let spread_at = Instant::now() + SPREAD_TIME;
         self.raise_floors(root);
         // A silent gateway may still serve queries, since it may be this compactor that is cut off.
         if !self.notify_these(self.neighbours.all_gateways(), root.shard, root.generation).await {

@@ -7,6 +7,9 @@ use skald_catalog::GRACE;
 /// Settings of an index gateway.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GatewayConfig {
+    /// Time from the start to the first read of the catalog. A compactor acknowledges a delete request without notifying a
+    /// gateway that it does not know yet. The gateway finds such a request if it reads the catalog only once it is known.
+    pub open_delay: Duration,
     /// Interval between probes for a newer root, at one GET each. Pushes and gossip are faster; the probe makes up for
     /// a lost push.
     pub root_probe: Duration,
@@ -33,6 +36,7 @@ const UNFOLDED_BYTES_MAX: u64 = 64 << 20;
 impl Default for GatewayConfig {
     fn default() -> Self {
         Self {
+            open_delay: Duration::ZERO,
             root_probe: Duration::from_secs(60),
             log_probe: Duration::from_secs(300),
             grace: GRACE,

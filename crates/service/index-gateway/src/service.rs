@@ -75,7 +75,7 @@ impl IndexGateway {
     /// then follows it.
     pub fn start(parts: GatewayParts, registry: &mut Registry) -> Arc<Self> {
         let metrics = GatewayMetrics::register(registry);
-        let (startup, opened) = watch::channel(Startup::Pending("reading the catalog".to_owned()));
+        let (startup, opened) = watch::channel(Startup::Pending("starting".to_owned()));
         let (shutdown, task_metrics) = (parts.shutdown.clone(), metrics.clone());
         let floors = Arc::new(FloorGuard::new(parts.rings.clone()));
         let task_floors = floors.clone();
@@ -251,6 +251,11 @@ async fn open(
     metrics: &GatewayMetrics,
     startup: &watch::Sender<Startup>,
 ) -> Arc<ShardReader> {
+    if !parts.config.open_delay.is_zero() {
+        startup.send_replace(Startup::Pending("waiting for its ring record to reach the compactors".to_owned()));
+        tokio::time::sleep(parts.config.open_delay).await;
+    }
+    startup.send_replace(Startup::Pending("reading the catalog".to_owned()));
     let mut backoff = Backoff::new(OPEN_DELAY_MIN, OPEN_DELAY_MAX);
     loop {
         let catalog = Catalog::new(parts.store.clone(), SHARD_ZERO).with_memory_limit(parts.config.entry_bytes_max);

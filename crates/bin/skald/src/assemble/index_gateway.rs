@@ -1,13 +1,13 @@
 //! The index gateway.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
 use prometheus_client::registry::Registry;
 use skald_gossip::LifecyclerConfig;
 use skald_index_gateway::{GatewayConfig, GatewayParts, IndexGateway, UsageService};
 use skald_monitor::{Dependency, Work};
-use skald_ring::{Health, INDEX_GATEWAY_RING};
+use skald_ring::{Health, INDEX_GATEWAY_RING, SPREAD_TIME};
 use skald_runtime::restarting;
 use skald_wire::api::{GatewayApi, gateway_server, usage_server};
 use tokio_util::sync::CancellationToken;
@@ -22,6 +22,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let (config, cached_max) = (GatewayConfig::default(), shared.memory.limit() / CACHED_PART);
     let parts = GatewayParts {
         config: GatewayConfig {
+            open_delay: if shared.config.is_standalone() { Duration::ZERO } else { SPREAD_TIME },
             entry_bytes_max: config.entry_bytes_max.min(cached_max),
             unfolded_bytes_max: config.unfolded_bytes_max.min(cached_max),
             ..config
@@ -32,6 +33,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         // Never cancelled: the drain step stops the service, after its clients have stopped.
         shutdown: CancellationToken::new(),
     };
+    // The delay must count from the ring record, which is written only after this wait for peers.
+    shared.refuse_old_members().await?;
     let mut registry = Registry::default();
     let gateway = IndexGateway::start(parts, &mut registry);
     let starting = Arc::clone(&gateway);

@@ -1,6 +1,6 @@
 //! A gateway that is behind a tenant's floor refuses that tenant, and no other.
 
-use skald_ring::{floor_name, floor_slot};
+use skald_ring::{SPREAD_TIME, floor_name, floor_slot};
 
 use super::*;
 
@@ -49,6 +49,22 @@ async fn a_gateway_behind_the_floor_refuses_only_that_tenant() {
             assert_eq!((view.generation, view.deletions.len()), (1, 1), "{source}");
         }
     }
+}
+
+/// No notice and no gossip reaches the gateway here.
+#[tokio::test(start_paused = true)]
+async fn a_new_gateway_finds_what_was_deleted_before_the_compactors_knew_it() {
+    let cluster = Cluster::new();
+    cluster.flush("a", 1, &["t"]).await;
+    let config = GatewayConfig { open_delay: SPREAD_TIME, ..GatewayConfig::default() };
+    let gateway = cluster.starting_with(cluster.store.clone(), config);
+    tokio::time::sleep(SPREAD_TIME - Duration::from_millis(1)).await;
+    cut(&cluster).await;
+    let error = gateway.view(request("t", &[])).await.unwrap_err();
+    assert!(error.is_transient() && error.to_string().contains("reach the compactors"), "{error}");
+
+    gateway.opened().await;
+    assert_eq!(gateway.view(request("t", &[])).await.unwrap().deletions.len(), 1);
 }
 
 #[tokio::test]
