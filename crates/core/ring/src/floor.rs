@@ -7,7 +7,7 @@
 use crate::{Rings, tenant_key};
 use std::{collections::BTreeMap, time::Duration};
 
-/// Time allowed for a floor, or for the record of a new index gateway, to reach every member. It is ten rounds of gossip.
+/// Time allowed for a floor, or for the record of a new index gateway, to reach every member: at least ten rounds of gossip.
 pub const SPREAD_TIME: Duration = Duration::from_secs(2);
 
 /// Number of slots. All of them take about 20 kB in a gossip message.

@@ -18,6 +18,7 @@ use skald_wire::{RpcError, api::GatewayApi, pb};
 use tokio::{
     sync::{mpsc, watch},
     task::JoinHandle,
+    time::{Instant, timeout_at},
 };
 use tokio_util::sync::CancellationToken;
 
@@ -63,6 +64,8 @@ enum Startup {
 /// The running service.
 pub struct IndexGateway {
     opened: watch::Receiver<Startup>,
+    /// The delay at startup outlasts the retries of a query. So until this time, a view request waits for the catalog.
+    waits_until: Instant,
     fallback_planner: FallbackPlanner,
     floors: Arc<FloorGuard>,
     metrics: GatewayMetrics,
@@ -79,6 +82,8 @@ impl IndexGateway {
         let (shutdown, task_metrics) = (parts.shutdown.clone(), metrics.clone());
         let floors = Arc::new(FloorGuard::new(parts.rings.clone()));
         let task_floors = floors.clone();
+        // The second half is for reading the catalog.
+        let waits_until = Instant::now() + parts.config.open_delay * 2;
         let background = async move {
             let (reporter, reported) = mpsc::channel(REPORTS_WAITING_MAX);
             let open = essential("opening of the catalog", open(&parts, &reporter, &task_metrics, &startup));
@@ -99,7 +104,8 @@ impl IndexGateway {
             tokio::join!(background, reports, floors);
         };
         let background = Mutex::new(Some(tokio::spawn(background)));
-        Arc::new(Self { opened, fallback_planner: FallbackPlanner::default(), floors, metrics, shutdown, background })
+        let fallback_planner = FallbackPlanner::default();
+        Arc::new(Self { opened, waits_until, fallback_planner, floors, metrics, shutdown, background })
     }
 
     /// Checks that the gateway has a view to serve.
@@ -158,6 +164,10 @@ impl IndexGateway {
 
     /// Answers `request`. Before a query fails for lost objects, looks whether they have been put back.
     async fn answer(&self, request: pb::ViewRequest) -> Result<pb::ViewResponse, RpcError> {
+        if Instant::now() < self.waits_until {
+            // After a timeout, `shard()` says why the gateway is not ready.
+            let _ = timeout_at(self.waits_until, self.opened()).await;
+        }
         let request = Arc::new(request);
         let mut response = self.view_of(request.clone()).await?;
         if !response.lost_rows.is_empty() && self.shard()?.recheck_lost().await.map_err(rpc_error)? {
@@ -251,9 +261,10 @@ async fn open(
     metrics: &GatewayMetrics,
     startup: &watch::Sender<Startup>,
 ) -> Arc<ShardReader> {
-    if !parts.config.open_delay.is_zero() {
-        startup.send_replace(Startup::Pending("waiting for its ring record to reach the compactors".to_owned()));
-        tokio::time::sleep(parts.config.open_delay).await;
+    let delay = parts.config.open_delay;
+    if !delay.is_zero() {
+        startup.send_replace(Startup::Pending(format!("waiting {delay:?}, so that the compactors learn of it")));
+        tokio::time::sleep(delay).await;
     }
     startup.send_replace(Startup::Pending("reading the catalog".to_owned()));
     let mut backoff = Backoff::new(OPEN_DELAY_MIN, OPEN_DELAY_MAX);

@@ -60,11 +60,22 @@ async fn a_new_gateway_finds_what_was_deleted_before_the_compactors_knew_it() {
     let gateway = cluster.starting_with(cluster.store.clone(), config);
     tokio::time::sleep(SPREAD_TIME - Duration::from_millis(1)).await;
     cut(&cluster).await;
-    let error = gateway.view(request("t", &[])).await.unwrap_err();
-    assert!(error.is_transient() && error.to_string().contains("reach the compactors"), "{error}");
-
-    gateway.opened().await;
+    assert!(gateway.ready().unwrap_err().contains("waiting 2s"));
     assert_eq!(gateway.view(request("t", &[])).await.unwrap().deletions.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_wait_only_briefly_for_a_new_gateway_without_a_bucket() {
+    let cluster = Cluster::new();
+    let bucket = Arc::new(FaultStore::new(cluster.store.clone(), 1));
+    bucket.reject_next(u64::MAX);
+    let started = tokio::time::Instant::now();
+    let gateway = cluster.starting_with(bucket, GatewayConfig { open_delay: SPREAD_TIME, ..GatewayConfig::default() });
+    for _ in 0..2 {
+        let error = gateway.view(request("t", &[])).await.unwrap_err();
+        assert!(error.is_transient() && error.to_string().contains("the catalog cannot be read"), "{error}");
+        assert_eq!(started.elapsed(), SPREAD_TIME * 2);
+    }
 }
 
 #[tokio::test]
