@@ -96,6 +96,16 @@ impl DemoteLabels {
         !is_internal && name != SERVICE_NAME_LABEL && !enforced.iter().any(|label| label == name)
     }
 
+    /// Returns whether a matcher on `name` tests the structured metadata of lines whose stream has no such label.
+    pub fn tests_metadata(&self, name: &str) -> bool {
+        name == DETECTED_LEVEL || self.lists_metadata(name)
+    }
+
+    /// Returns whether the setting `metadata` has `name`.
+    pub fn lists_metadata(&self, name: &str) -> bool {
+        self.metadata.iter().any(|listed| listed == name)
+    }
+
     pub(crate) fn problems(&self, enforced: &[String]) -> impl Iterator<Item = String> {
         let names = self.names.iter().map(|name| ("names", name));
         names.chain(self.metadata.iter().map(|name| ("metadata", name))).filter_map(move |(key, name)| {
