@@ -36,7 +36,7 @@ pub(crate) use explore::{
 pub(crate) use import::{ImportCommand, ImportLokiArgs};
 pub(crate) use push::{PushArgs, TryRulesArgs};
 pub(crate) use query::{ExportArgs, InstantArgs, LabelsArgs, PartsArgs, QueryArgs, TailArgs};
-pub(crate) use range::RangeArgs;
+pub(crate) use range::{RANGE_START, RangeArgs};
 pub(crate) use rules::{RulesCommand, RulesListArgs, RulesPullArgs, RulesSyncArgs};
 pub(crate) use server::ServerArgs;
 pub(crate) use users::{UserArgs, UsersAddArgs, UsersCommand, UsersTokenArgs};
@@ -327,6 +327,10 @@ mod tests {
             ("detected-fields {a=\"b\"} --line-limit 50", true),
             ("detected-fields {a=\"b\"} level --limit 5", true),
             ("patterns {a=\"b\"} --since 5m --step 10s --limit 0", true),
+            ("delete create {a=\"b\"} --since 1h", true),
+            ("delete create {a=\"b\"} --from yesterday --to today", true),
+            ("delete create {a=\"b\"} --to today", false),
+            ("delete create {a=\"b\"}", false),
             ("format {a=\"b\"}", true),
             ("fmt", true),
             ("push -l a=b x.log y.log", true),

@@ -10,7 +10,7 @@ use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches, Id, build
 
 use crate::{
     access::non_empty,
-    cli::{Cli, Command, DeleteCommand, RangeArgs},
+    cli::{Cli, Command, DeleteCommand, RANGE_START, RangeArgs},
     error::mark_closed_output,
     notes, terminal,
     values::Moment,
@@ -102,6 +102,9 @@ fn definition() -> clap::Command {
         .mut_subcommand("instant-query", |query| with_store(query).arg(switch("forward")))
         .mut_subcommand("detected-fields", |fields| {
             fields.arg(with_value("step")).mut_arg("limit", |arg| arg.alias("field-limit").default_value("100"))
+        })
+        .mut_subcommand("delete", |delete| {
+            delete.mut_subcommand("create", |create| create.mut_group(RANGE_START, |start| start.required(false)))
         })
 }
 
@@ -257,6 +260,7 @@ mod tests {
             format!("volume_range {range} --limit=1 --targetLabels=a --step=5m q"),
             format!("detected-fields {range} --field-limit=1 --line-limit=1 --step=10s q field"),
             format!("delete create {range} --max-interval=1h q"),
+            "delete create q".to_owned(),
             "delete list".to_owned(),
             "delete cancel --request-id=1 --force".to_owned(),
         ] {

@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 
-use super::RangeArgs;
+use super::{RangeArgs, range::RequireRange};
 
 /// Subcommands of `delete`.
 #[derive(Debug, Subcommand)]
@@ -23,6 +23,7 @@ pub(crate) enum DeleteCommand {
 }
 
 #[derive(Debug, Args)]
+#[command(require_range())]
 pub(crate) struct DeleteCreateArgs {
     /// For example '{app="shop"} |= "password"'
     pub(crate) query: String,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
-use clap::Args;
+use clap::{ArgGroup, Args, Command};
 use jiff::tz::TimeZone;
 
 use crate::{
@@ -42,6 +42,23 @@ impl RangeArgs {
             return Err(anyhow!(Usage(format!("the range is empty: it begins at {start} and ends at {end}"))));
         }
         Ok(Range { start, end })
+    }
+}
+
+/// The group of the options that give the start of a range.
+pub(crate) const RANGE_START: &str = "range_start";
+
+/// A command that removes or moves lines must not silently cover only the last hour. Its options, which include
+/// [`RangeArgs`], take the attribute `#[command(require_range())]`.
+pub(super) trait RequireRange {
+    /// Makes it a usage error to give neither `--since` nor `--from`.
+    fn require_range(self) -> Self;
+}
+
+impl RequireRange for Command {
+    fn require_range(self) -> Self {
+        self.group(ArgGroup::new(RANGE_START).args(["since", "from"]).multiple(true).required(true))
+            .mut_arg("since", |since| since.hide_default_value(true))
     }
 }
 
