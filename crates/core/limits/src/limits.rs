@@ -179,9 +179,8 @@ pub struct Limits {
     /// `compactor.retention_enabled`. `0s` keeps lines forever. A period below a day gets a warning, and removes lines
     /// only [after 24 hours of running](retention-and-deletes.md#a-period-below-a-day).
     pub retention_period: Period,
-    /// Default none. These rules give some streams a period other than `retention_period`. A rule may name a
-    /// [demoted label](ingestion.md#demoted-labels). Each line is then still removed after its own period, but
-    /// `skaldctl retention preview` counts it only after the longest.
+    /// Default none. These rules give some lines a period other than `retention_period`. A rule tests the labels of a
+    /// stream, or else a line's [level and structured metadata](retention-and-deletes.md#by-level-or-metadata).
     pub retention_stream: Vec<StreamRetention>,
     /// Default `0`. When the tenant's stored, compressed lines exceed this size, the oldest are hidden and removed. This
     /// needs `compactor.retention_enabled`. `0` sets no limit.

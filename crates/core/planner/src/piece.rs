@@ -49,7 +49,7 @@ impl Action {
         matches!(self, Self::Columns(_) | Self::Rows(_))
     }
 
-    /// True if only the rows can tell whether they are hidden. They need the columns that delete requests test.
+    /// True if only the rows can tell whether they are hidden. They need the columns that retention and delete requests test.
     pub fn asks_rows(&self) -> bool {
         matches!(self, Self::Rows(Reason::Retention | Reason::DeleteRequest | Reason::ManyRules) | Self::Merge)
     }
@@ -65,7 +65,7 @@ impl Action {
             }
             Self::Columns(Reason::DemotedLabel) => ("columns", "the query depends on a demoted label"),
             Self::Columns(_) => ("columns", "the query looks at values"),
-            Self::Rows(Reason::Retention) => ("rows", "a retention rule names a demoted label"),
+            Self::Rows(Reason::Retention) => ("rows", "a retention rule tests each row"),
             Self::Rows(Reason::DeleteRequest) => ("rows", "a delete request tests each row"),
             Self::Rows(Reason::ManyRules) => ("rows", "many rules and delete requests end within one section"),
             Self::Rows(_) => ("rows", "the query needs whole lines"),

@@ -21,8 +21,8 @@ pub struct Presence {
     pub is_certain: bool,
     /// Whether all its rows are, so that `size` is exact.
     pub is_whole: bool,
-    /// Whether a delete request may cover rows of it.
-    pub has_deletes: bool,
+    /// Whether a delete request may cover rows of it, or only its rows can tell which of them have expired.
+    pub may_be_hidden: bool,
     /// Whether the values of its demoted labels must be read.
     pub needs_labels: bool,
     /// Their estimated size. It includes copies, and the rows that would have to be asked.
@@ -70,7 +70,7 @@ pub fn presence(
         for stream in slice.streams_in(table) {
             let at = Presence::position(&all, stream.number);
             let presence = &mut all[at];
-            presence.has_deletes |= matches!(reason, Reason::DeleteRequest | Reason::ManyRules);
+            presence.may_be_hidden |= reason == Reason::DeleteRequest || action.asks_rows();
             if action.reads_pages() {
                 let may_expire = matches!(reason, Reason::Retention | Reason::ManyRules) && stream.has_demoted();
                 presence.is_listed = true;

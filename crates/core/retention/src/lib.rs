@@ -2,7 +2,7 @@
 //!
 //! Compactors use this crate to remove rows, and queriers to hide those not yet removed, so both agree on every row.
 //!
-//! - [`Retention`]: how long each stream of a tenant is kept, by Loki's rules.
+//! - [`Retention`]: how long each row of a tenant is kept, by Loki's rules on its labels and metadata.
 //! - [`Deletion`]: the rows that one delete request covers. [`Deletions`] share their work.
 //! - [`Visible`]: both at one moment. [`Visible::hiding`] decides for a stream whether none of its rows are hidden, all,
 //!   or only the rows can tell. Queries, live tails and compactors all ask it.
@@ -23,6 +23,6 @@ pub use cost::check_cost;
 pub use deletion::{Covered, Deletion, DeletionError};
 pub use deletions::Deletions;
 pub use held_period::{HeldPeriod, is_short};
-pub use rules::{Keep, Retention, SelectorError, selects_by};
+pub use rules::{Keep, Retention, SelectorError};
 pub use trusted_time::{Reading, TrustedTime};
 pub use visible::{Hiding, Visible};

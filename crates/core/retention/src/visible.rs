@@ -1,9 +1,9 @@
 //! Retention and deletions at one moment, applied to rows.
 
-use skald_logql::{QueryError, demoted};
+use skald_logql::QueryError;
 use skald_model::{Labels, Rows, TimeRange, TimeSet, Timestamp, common};
 
-use crate::{Covered, Deletion, Deletions, Keep, Retention};
+use crate::{Covered, Deletion, Deletions, Retention};
 
 /// The times at which rows of one stream are hidden. The sets are disjoint, and at all other times no row is hidden.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -12,7 +12,7 @@ pub struct Hiding {
     pub expired: TimeSet,
     /// All rows are deleted.
     pub deleted: TimeSet,
-    /// The rows must be asked, because their demoted labels decide whether they have expired.
+    /// The rows must be asked, because their metadata decides whether they have expired.
     pub maybe_expired: TimeSet,
     /// The rows must be asked, because a delete request tests them.
     pub maybe_deleted: TimeSet,
@@ -61,9 +61,7 @@ impl Visible {
         if self.shows_all(times) {
             return Hiding::default();
         }
-        // The periods of a stream's rows differ only if a rule names one of its demoted labels.
-        let any_kept_since = self.retention.of(labels).since(self.now).max(self.cutoff);
-        let all_kept_since = self.retention.shorter(labels).first().map_or(any_kept_since, |keep| keep.since(self.now));
+        let (any_kept_since, all_kept_since) = self.kept_since(labels);
         let kept = (times.0.max(any_kept_since), times.1);
         let mut whole = Vec::new();
         let mut tested = Vec::new();
@@ -80,6 +78,12 @@ impl Visible {
         let maybe_expired = TimeSet::from((kept.0, kept.1.min(all_kept_since))).without(&deleted);
         let maybe_deleted = TimeSet::union(tested).without(&deleted).without(&maybe_expired);
         Hiding { expired, deleted, maybe_expired, maybe_deleted }
+    }
+
+    /// Returns the timestamps from which some rows of the stream `labels` may be retained, and from which all are.
+    fn kept_since(&self, labels: &Labels) -> (Timestamp, Timestamp) {
+        let since = self.retention.possible(labels).into_iter().map(|keep| keep.since(self.now).max(self.cutoff));
+        since.fold((Timestamp::MAX, Timestamp::MIN), |(any, all), since| (any.min(since), all.max(since)))
     }
 
     /// Names of the labels on which [`Visible::hiding`] depends at `times`. They may repeat.
@@ -118,7 +122,18 @@ impl Visible {
     /// True when structured metadata is needed to decide about rows at `times`. The values of demoted labels
     /// are always needed.
     pub fn needs_metadata(&self, times: TimeRange) -> bool {
+        self.needs_all_metadata(times) || self.retention_keys(times).next().is_some()
+    }
+
+    /// True when a delete request needs the metadata of rows at `times`, whatever its names.
+    pub fn needs_all_metadata(&self, times: TimeRange) -> bool {
         self.deletions().iter().any(|d| d.needs_metadata() && d.touches(times))
+    }
+
+    /// Names of the metadata that is needed to decide whether rows at `times` have expired, besides demoted labels.
+    pub fn retention_keys(&self, times: TimeRange) -> impl Iterator<Item = &str> {
+        let is_needed = times.0 < self.retention.needs_metadata_after().since(self.now);
+        self.retention.names().filter(move |_| is_needed)
     }
 
     /// True when arrival numbers are needed to decide about rows.
@@ -151,20 +166,14 @@ impl Visible {
 
     fn mark_expired(&mut self, rows: &Rows) {
         for (labels, range) in rows.streams() {
-            let indexes = range.start as u32..range.end as u32;
-            if self.retention.shorter(labels).is_empty() {
-                self.mark_older(rows, indexes, self.retention.of(labels));
-                continue;
-            }
-            for (restored, indexes) in demoted::restore(labels, &rows.metadata, indexes) {
-                self.mark_older(rows, indexes, self.retention.of_restored(&restored));
+            let (any_kept_since, all_kept_since) = self.kept_since(labels);
+            let mut period_of = self.retention.of_rows(labels, &rows.metadata);
+            for row in range {
+                let time = Timestamp(rows.timestamps[row]);
+                self.hidden[row] =
+                    time < any_kept_since || (time < all_kept_since && time < period_of(row).since(self.now));
             }
         }
-    }
-
-    fn mark_older(&mut self, rows: &Rows, indexes: impl IntoIterator<Item = u32>, keep: Keep) {
-        let Timestamp(since) = keep.since(self.now).max(self.cutoff);
-        indexes.into_iter().for_each(|row| self.hidden[row as usize] = rows.timestamps[row as usize] < since);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::{Backend, Config, Problem, short_period::level_rule_warning, short_period_warning};
+use crate::{Backend, Config, Problem, short_period_warning};
 
 /// Fills in the derived settings that were not set explicitly.
 pub(crate) fn derive(config: &mut Config, replicas_are_set: bool) {
@@ -57,7 +57,6 @@ pub(crate) fn hints(config: &Config) -> Vec<Problem> {
     let doubts = skald_ingestion::rule_warnings(&limits.ingestion_rules);
     hints.extend(doubts.iter().map(|text| Problem::new("", format!("limits_config.{text}"))));
     hints.extend(short_period_warning(limits).map(|text| Problem::new("", format!("limits_config.{text}"))));
-    hints.extend(level_rule_warning(limits).map(|text| Problem::new("", format!("limits_config.{text}"))));
     if !config.ingester.wal.fsync {
         hints.push(Problem::new("", "ingester.wal.fsync is off: a power cut may lose acknowledged lines"));
     }

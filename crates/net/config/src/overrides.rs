@@ -24,7 +24,6 @@ use crate::{
         walk::Walk,
     },
     leaves::{Locations, in_order, with_leaves},
-    short_period::level_rule_warning,
     short_period_warning,
     switched_off::{self, WITHOUT_TENANTS},
     text::parse_yaml,
@@ -116,8 +115,6 @@ pub fn parse(file: &str, text: &str, config: &Config) -> Result<(LimitsTable, Ve
             };
             walk.problems.extend(problems.into_iter().map(locate));
             warnings.extend(short_period_warning(&limits).filter(|_| locations.has("retention_period")).map(locate));
-            let level_rule = level_rule_warning(&limits).filter(|text| Some(text) != level_rule_warning(base).as_ref());
-            warnings.extend(level_rule.map(locate));
             warnings.extend(switched_off::in_overrides(&limits, config, &locations).into_iter().map(locate));
             if !config.auth_enabled && name != NO_AUTH_TENANT {
                 warnings.push(Problem::new(&location, format!("overrides.{name} has no effect {WITHOUT_TENANTS}")));

@@ -211,11 +211,12 @@ impl Rules {
     /// Returns the retention class of a section that the job has written.
     pub(crate) fn class_of(&self, section: &SectionEntry, retention: &Retention) -> KeepClass {
         // All streams of a section have the same periods, so the first stream represents them.
-        let mut shorter = retention.shorter(&section.first).into_iter();
+        let mut shorter = retention.possible(&section.first);
+        let longest = shorter.pop().unwrap_or(Keep::Forever);
         // The job has dropped all rows of the periods that have already passed.
-        match shorter.find(|keep| section.tmax >= keep.since(self.now())) {
+        match shorter.into_iter().find(|keep| section.tmax >= keep.since(self.now())) {
             Some(next) => partial_class(retention, next),
-            None => class(retention, retention.of(&section.first)),
+            None => class(retention, longest),
         }
     }
 
@@ -272,7 +273,7 @@ pub(crate) fn class(retention: &Retention, keep: Keep) -> KeepClass {
     KeepClass { seconds, rules: retention.fingerprint() as u32 }
 }
 
-/// The class of a section in which only some rows expire after `keep`, depending on their demoted labels. Its
+/// The class of a section in which only some rows expire after `keep`, depending on their metadata. Its
 /// fingerprint differs from that of [`class`], so no version drops such a section as a whole.
 fn partial_class(retention: &Retention, keep: Keep) -> KeepClass {
     let whole = class(retention, keep);

@@ -10,6 +10,7 @@ mod floors;
 mod formats;
 mod full_bucket;
 mod imported;
+mod metadata;
 mod not_served;
 mod periods;
 mod progress;

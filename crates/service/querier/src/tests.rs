@@ -28,6 +28,7 @@ mod damage;
 mod dashboards;
 mod demoted;
 mod detected_fields;
+mod expired;
 mod fakes;
 mod fields;
 mod floors;

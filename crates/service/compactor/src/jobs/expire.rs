@@ -2,13 +2,16 @@
 //!
 //! The rows of a section have the same retention period, so a section almost always expires as a whole, without being
 //! read. If the rules have changed since it was written, its index tells when at least half of it will have expired. At
-//! that point the rest is rewritten. Expiry uses the trusted time, so that a clock that is fast or jumps cannot delete
+//! that point the rest is rewritten, if there is any. Expiry uses the trusted time, so that a clock that is fast or jumps cannot delete
 //! early.
 //!
-//! Where the period depends on a demoted label, the rows of one stream differ. Such streams have sections of their own,
+//! Where the period depends on metadata, the rows of one stream differ. Such streams have sections of their own,
 //! which are rewritten whenever one of the shorter periods has passed.
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
 
 use skald_catalog::{Change, Entry, EntryKey, kept_after};
 use skald_model::{TenantId, Timestamp};
@@ -29,31 +32,45 @@ use crate::{
 /// Applies retention.
 pub(crate) struct ExpireJob {
     schedule: Schedule,
-    /// Cache for sections without a class under the current rules: the fingerprint of the rules, and the time at which
-    /// half of the section will have expired.
-    half_expiries: HashMap<EntryKey, (u64, Timestamp)>,
+    /// Cache for sections without a class under the current rules, with the fingerprint of the rules.
+    expiries: HashMap<EntryKey, (u64, Expiry)>,
 }
 
-/// Time at which at least half of the bytes of `streams` will have expired. A stream whose period depends on
-/// demoted labels counts as expired with its shortest period.
-fn half_expiry(streams: &Streams, retention: &Retention) -> Timestamp {
-    let mut ends: BTreeMap<Timestamp, u64> = BTreeMap::new();
-    for stream in streams.iter() {
-        let labels = stream.labels();
-        let shortest = retention.shorter(&labels).first().copied();
-        let end = match shortest.unwrap_or_else(|| retention.of(&labels)) {
-            Keep::Forever => Timestamp::MAX,
-            Keep::For(period) => stream.tmax.later_by(period),
-        };
-        *ends.entry(end).or_default() += stream.raw_bytes;
+/// The times after which rows of a section have expired, as far as its index tells.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Expiry {
+    /// At least half of its bytes, if all rows have the shortest period that their stream allows.
+    half: Timestamp,
+    /// All rows, whatever their metadata.
+    whole: Timestamp,
+}
+
+impl Expiry {
+    /// A section with an unreadable index is due at once. Its rewrite fails, and so has it healed.
+    const UNREADABLE: Self = Self { half: Timestamp::MIN, whole: Timestamp::MAX };
+
+    /// Returns the expiry of `streams`, whose rows have no metadata but `keys`.
+    fn of(streams: &Streams, keys: &[Arc<str>], retention: &Retention) -> Self {
+        let stored: Vec<&str> = retention.names().filter(|name| keys.iter().any(|key| **key == **name)).collect();
+        let mut ends: BTreeMap<Timestamp, u64> = BTreeMap::new();
+        let mut whole = Timestamp::MIN;
+        for stream in streams.iter() {
+            let periods = retention.possible_with(&stream.labels(), |name| stored.contains(&name));
+            let end = |keep: Option<&Keep>| match keep {
+                Some(Keep::For(period)) => stream.tmax.later_by(*period),
+                _ => Timestamp::MAX,
+            };
+            *ends.entry(end(periods.first())).or_default() += stream.raw_bytes;
+            whole = whole.max(end(periods.last()));
+        }
+        let half = ends.values().sum::<u64>().div_ceil(2);
+        let mut bytes = 0;
+        let passed = ends.into_iter().find(|(_, more)| {
+            bytes += more;
+            bytes >= half
+        });
+        Self { half: passed.map_or(Timestamp::MAX, |(end, _)| end), whole }
     }
-    let half = ends.values().sum::<u64>().div_ceil(2);
-    let mut bytes = 0;
-    let passed = ends.into_iter().find(|(_, more)| {
-        bytes += more;
-        bytes >= half
-    });
-    passed.map_or(Timestamp::MAX, |(end, _)| end)
 }
 
 /// A cutoff creeps through a section, so the rest is rewritten only once half of it is gone, unless `forced`.
@@ -64,7 +81,7 @@ fn is_worth_cutting(entry: &Entry, cutoff: Timestamp, forced: bool) -> bool {
 
 impl ExpireJob {
     pub(crate) fn new(config: &CompactorConfig) -> Self {
-        Self { schedule: Schedule::every(config.retention_interval), half_expiries: HashMap::new() }
+        Self { schedule: Schedule::every(config.retention_interval), expiries: HashMap::new() }
     }
 
     /// Removes expired rows from the catalog if a round is due or `forced`. Returns `None` if there are none.
@@ -105,10 +122,16 @@ impl ExpireJob {
         }
         let damaged = context.state.damaged_objects();
         unclear.retain(|entry| !damaged.contains(&*entry.object));
-        self.update_half_expiries(context, &unclear, &rules).await?;
+        self.update_expiries(context, &unclear, &rules).await?;
         cut.retain(|entry| !damaged.contains(&*entry.object));
-        unclear.retain(|entry| self.half_expiries.get(&entry.key()).is_some_and(|(_, expiry)| *expiry < now));
-        let mut half_expired = [cut, unclear].concat();
+        let mut half_expired = cut;
+        for entry in unclear {
+            match self.expiries.get(&entry.key()) {
+                Some((_, expiry)) if expiry.whole < now => expired.push(entry),
+                Some((_, expiry)) if expiry.half < now => half_expired.push(entry),
+                _ => {}
+            }
+        }
         let mut bytes = 0;
         half_expired.retain(|entry| {
             let is_first = bytes == 0;
@@ -137,19 +160,19 @@ impl ExpireJob {
     }
 
     /// Brings the cache up to date for the `unclear` sections, reading the indexes of the uncached ones.
-    async fn update_half_expiries(
+    async fn update_expiries(
         &mut self,
         context: &Context,
         unclear: &[&Entry],
         rules: &HashMap<TenantId, Retention>,
     ) -> Result<(), CompactError> {
-        let mut cached = std::mem::take(&mut self.half_expiries);
+        let mut cached = std::mem::take(&mut self.expiries);
         let mut uncached = Vec::new();
         for entry in unclear {
             let (key, retention) = (entry.key(), &rules[entry.tenant()]);
             match cached.remove(&key).filter(|(fingerprint, _)| *fingerprint == retention.fingerprint()) {
                 Some(found) => {
-                    self.half_expiries.insert(key, found);
+                    self.expiries.insert(key, found);
                 }
                 None => uncached.push((*entry, retention)),
             }
@@ -159,12 +182,11 @@ impl ExpireJob {
             context.state.catalog().store(),
             context.rewriter.memory(),
             &uncached,
-            |_, retention, index| Ok((retention.fingerprint(), half_expiry(index.streams(), retention))),
+            |_, retention, index| Ok(Expiry::of(index.streams(), index.metadata_keys(), retention)),
         );
         let found = found.await?;
         for ((entry, retention), found) in uncached.iter().zip(found) {
-            // A section with an unreadable index is due at once. Its rewrite fails, and so has it healed.
-            self.half_expiries.insert(entry.key(), found.unwrap_or((retention.fingerprint(), Timestamp::MIN)));
+            self.expiries.insert(entry.key(), (retention.fingerprint(), found.unwrap_or(Expiry::UNREADABLE)));
         }
         Ok(())
     }
@@ -246,16 +268,20 @@ mod tests {
     #[test]
     fn mixed_sections_wait_until_half_has_expired() {
         let rules = rules();
-        // name and bytes of streams whose last row is at 0 → days until half has expired
-        let cases: [(&[(&str, u64)], i64); 4] = [
-            (&[("short", 50), ("long", 50)], 2),
-            (&[("short", 49), ("long", 51)], 365),
-            (&[("short", 10), ("other", 50), ("long", 40)], 30),
-            (&[("other", 1)], 30),
+        // name and bytes of streams whose last row is at 0, keys of metadata → days until half and all have expired
+        type Case<'a> = (&'a [(&'a str, u64)], &'a [&'a str], i64, i64);
+        let cases: [Case<'_>; 7] = [
+            (&[("short", 50), ("long", 50)], &[], 2, 365),
+            (&[("short", 49), ("long", 51)], &[], 365, 365),
+            (&[("short", 10), ("other", 50), ("long", 40)], &[], 30, 365),
+            (&[("other", 1)], &[], 30, 30),
+            (&[("other", 1)], &["app"], 30, 30),
+            (&[("", 1)], &["pod"], 30, 30),
+            (&[("", 1)], &["app"], 30, 365),
         ];
-        for (streams, days) in cases {
+        for (streams, keys, half, whole) in cases {
             let stream = |&(app, raw_bytes): &(&str, u64)| skald_segment::StreamMeta {
-                labels: Labels::from_pairs([("app", app)]),
+                labels: Labels::from_pairs([("app", app), ("job", "j")]),
                 rows: 1,
                 first_row: 0,
                 tmin: Timestamp(0),
@@ -263,7 +289,9 @@ mod tests {
                 raw_bytes,
             };
             let streams: Vec<_> = streams.iter().map(stream).collect();
-            assert_eq!(half_expiry(&Streams::from_metas(&streams), &rules), Timestamp::from_secs(days * DAY));
+            let keys: Vec<Arc<str>> = keys.iter().map(|key| Arc::from(*key)).collect();
+            let [half, whole] = [half, whole].map(|days| Timestamp::from_secs(days * DAY));
+            assert_eq!(Expiry::of(&Streams::from_metas(&streams), &keys, &rules), Expiry { half, whole }, "{keys:?}");
         }
     }
 }

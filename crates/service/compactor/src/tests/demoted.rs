@@ -7,17 +7,17 @@ use skald_retention::Retention;
 use super::{cluster::Cluster, deletion::delete_api};
 use crate::rules::{Fate, fate};
 
-const DAY: i64 = 86_400 * 1_000_000_000;
+pub(super) const DAY: i64 = 86_400 * 1_000_000_000;
 
 /// The lines of all folded rows, sorted.
-async fn left(cluster: &Cluster) -> String {
+pub(super) async fn left(cluster: &Cluster) -> String {
     let rows = cluster.folded().await.concat();
     let mut lines: Vec<&str> = rows.iter().filter_map(|row| row.rsplit(' ').next()).collect();
     lines.sort_unstable();
     lines.join(" ")
 }
 
-fn limits(days: u64, rules: &[(&str, u64)]) -> Limits {
+pub(super) fn limits(days: u64, rules: &[(&str, u64)]) -> Limits {
     let rule = |&(selector, days): &(&str, u64)| StreamRetention {
         selector: selector.into(),
         priority: 1,

@@ -24,7 +24,7 @@ use crate::{exec, snapshot::Storage};
 use data::{END, Random, Worlds};
 
 /// Returns a result in a form that can be compared and read.
-fn shown(outcome: Outcome) -> Vec<String> {
+pub(super) fn shown(outcome: Outcome) -> Vec<String> {
     let labels = |bytes: &[u8]| labels_from_bytes(bytes).unwrap();
     let mut lines: Vec<String> = match outcome {
         Outcome::Log(outcome) => {

@@ -36,7 +36,7 @@ pub struct KeepClass {
     /// Retention period in seconds. 0 means forever.
     pub seconds: u64,
     /// Fingerprint of the rules that gave this period. The class is meaningless under other rules. Its bits are
-    /// inverted if only some rows expire after the period, because of demoted labels.
+    /// inverted if only some rows expire after the period, because of their metadata.
     pub rules: u32,
 }
 

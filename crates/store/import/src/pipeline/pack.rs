@@ -1,10 +1,13 @@
 //! Writes decoded slices into a segment object, with the columns, filters and histograms that compactors write.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use skald_catalog::{Entry, KeepClass};
-use skald_model::{CommitVector, LogPosition, TenantId};
+use skald_model::{CommitVector, LogPosition, Rows, TenantId};
 use skald_retention::Keep;
 use skald_segment::{Arrivals, Level, ObjectWriter, SectionEntry, SectionKey, WriterOptions};
 
@@ -38,6 +41,8 @@ pub(super) struct Pack {
     /// Empty if all rows were dropped.
     pub(super) sections: Vec<SectionEntry>,
     pub(super) targets: BTreeMap<SectionKey, Arc<Target>>,
+    /// Window and longest period of the sections in which metadata may give some rows a shorter one.
+    mixed: BTreeSet<(SectionKey, Keep)>,
     pub(super) record: Record,
     pub(super) counts: BTreeMap<TenantId, LineCounts>,
 }
@@ -48,8 +53,8 @@ impl OpenPack {
             WriterOptions { keep_arrivals: Arrivals::EqualTimestamps, ..context.destination.writer_options() };
         // Growing the buffer would copy it. The headroom is for the last slice, the filters and the indexes.
         let buffer = Vec::with_capacity(context.settings.budgets.pack_bytes as usize * 3 / 2);
-        let (object, sections, targets, record, counts) = Default::default();
-        let pack = Pack { position, object, sections, targets, record, counts };
+        let (object, sections, targets, mixed, record, counts) = Default::default();
+        let pack = Pack { position, object, sections, targets, mixed, record, counts };
         let (writer, own_run) = (ObjectWriter::new(buffer, options)?, context.new_id());
         Ok(Self { context, writer, section: None, own_run, input_bytes: 0, parts: 0, pack })
     }
@@ -57,6 +62,9 @@ impl OpenPack {
     pub(super) fn push(&mut self, decoded: Decoded) -> Result<()> {
         let Decoded { target, keep, rows, parts, mut counts, .. } = decoded;
         let tenant = target.key.tenant.clone();
+        if rows.iter().flat_map(Rows::streams).any(|(labels, _)| target.retention.possible(labels).len() > 1) {
+            self.pack.mixed.insert((target.key.clone(), keep));
+        }
         let section = Some((target.key.clone(), keep));
         if self.section != section {
             self.section = section;
@@ -101,11 +109,14 @@ impl Pack {
     pub(super) fn entries(&self, object: &Arc<str>) -> Vec<Entry> {
         let entry = |section: &SectionEntry| {
             let Target { retention, deletes_applied, .. } = &*self.targets[&section.key];
-            let seconds = match retention.of(&section.first) {
+            let longest = retention.of(&section.first);
+            let seconds = match longest {
                 Keep::For(period) => period.as_secs().max(1),
                 Keep::Forever => 0,
             };
-            let keep = Some(KeepClass { seconds, rules: retention.fingerprint() as u32 });
+            // With a class, compactors would not look at the section before its longest period has passed.
+            let is_mixed = self.mixed.contains(&(section.key.clone(), longest));
+            let keep = (!is_mixed).then_some(KeepClass { seconds, rules: retention.fingerprint() as u32 });
             Entry { object: object.clone(), section: section.clone(), keep, deletes: *deletes_applied }
         };
         self.sections.iter().map(entry).collect()

@@ -158,7 +158,9 @@ impl Join {
                 return Ok(());
             }
             let now = self.context.now();
-            let [keep, loki_keep] = self.retention(&tenant)?.map(|retention| retention.of(&labels));
+            let [own, of_loki] = self.retention(&tenant)?;
+            // No line is read yet, so each gets the longest period that its metadata could give it.
+            let (keep, loki_keep) = (own.of(&labels), of_loki.of_labels_alone(&labels));
             let retained = (keep.min(loki_keep).since(now), Timestamp::MAX);
             let mut parts = Vec::new();
             for of_chunk in pending.chunk_by(|a, b| a.chunk == b.chunk) {

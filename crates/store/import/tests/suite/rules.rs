@@ -167,6 +167,26 @@ async fn the_shorter_retention_applies_and_sections_expire_whole() {
 }
 
 #[tokio::test]
+async fn lines_are_imported_for_the_longest_period_that_their_metadata_could_give_them() {
+    // Loki's rules see no metadata, so its own would have removed these lines.
+    for (is_of_loki, chunks) in [(false, 10), (true, 2)] {
+        let mut world = World::new();
+        for day in 0..10 {
+            world.chunk("acme", A, &entries(DAY + day * DAY_NS, HOUR, 2));
+        }
+        world.flush(true).await;
+        let selector = r#"{app="a", detected_level!="error"}"#.to_owned();
+        let retention_stream = vec![StreamRetention { selector, priority: 1, period: Period::days(2) }];
+        world.destination.limits = LimitsTable::new(Limits { retention_stream, ..Limits::default() });
+        world.destination.retention_enabled = true;
+        world.loki_retention = is_of_loki.then(|| world.destination.limits.clone());
+        assert_eq!(world.import().await.requests.chunk_reads, chunks);
+        let content = world.skald.content().await;
+        assert!(content.entries().all(|entry| entry.keep.is_none()), "compactors must look at these rows");
+    }
+}
+
+#[tokio::test]
 async fn a_period_below_a_day_leaves_out_only_what_the_held_one_does() {
     for (held, chunks) in [(Period::ZERO, 10), (Period::days(5), 5), (Period::minutes(3), 0)] {
         let mut world = World::new();

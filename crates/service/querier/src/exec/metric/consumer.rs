@@ -78,7 +78,7 @@ impl MetricConsumer {
     }
 }
 
-/// Metadata that was read only for merges or delete requests must not become labels.
+/// Metadata that was read only for merges, retention or delete requests must not become labels.
 fn drop_unneeded_metadata(rows: &mut Rows, need: &RangeNeed) {
     if !need.needs_metadata {
         rows.metadata = demoted::only_values(rows);

@@ -147,13 +147,20 @@ async fn prune_batch(
     job.await
 }
 
-/// Adds the columns that delete requests test.
+/// Adds the columns that retention and delete requests test.
 fn with_tested(context: &ReadContext, columns: Columns) -> Columns {
     let visible = context.visible();
     let range = context.scope.range;
+    let tested = visible.retention_keys(range).map(str::to_owned);
+    let metadata = match columns.metadata {
+        _ if visible.needs_all_metadata(range) => MetadataSelection::All,
+        MetadataSelection::All => MetadataSelection::All,
+        MetadataSelection::None => MetadataSelection::Keys(tested.collect()),
+        MetadataSelection::Keys(keys) => MetadataSelection::Keys(keys.into_iter().chain(tested).collect()),
+    };
     Columns {
         lines: if visible.needs_lines(range) { LineSelection::Whole } else { columns.lines },
-        metadata: if visible.needs_metadata(range) { MetadataSelection::All } else { columns.metadata },
+        metadata,
         arrivals: columns.arrivals || visible.needs_arrivals(),
     }
 }

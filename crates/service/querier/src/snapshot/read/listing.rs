@@ -5,7 +5,7 @@
 //!
 //! - `found`: the result.
 //! - `restored`: reads demoted labels from rows. Where they are not read, they are left out.
-//! - `emptied`: finds the streams whose rows are all deleted.
+//! - `emptied`: finds the streams whose rows are all deleted or expired.
 
 mod emptied;
 mod found;

@@ -22,8 +22,8 @@ use crate::{
     },
 };
 
-/// Maximum bytes of the streams that are read because delete requests may cover some of their rows. In the largest
-/// streams beyond it, deleted rows may count until the compactor has removed them.
+/// Maximum bytes of the streams that are read because delete requests or retention test their rows. In the largest
+/// streams beyond it, hidden rows may count until the compactor has removed them.
 const FILTERED_BYTES_MAX: u64 = 128 << 20;
 
 /// A summary can only estimate the bytes of a part of a stream. Up to this size, such streams are left to the sections.
@@ -38,7 +38,7 @@ pub(super) struct Uncounted {
     pub(super) cut: Vec<SectionSlice>,
     /// Rows whose demoted labels must be read.
     pub(super) demoted: Vec<SectionSlice>,
-    /// Rows of streams that have deleted ones, or all rows if optimisations are off.
+    /// Rows of streams that may have hidden ones, or all rows if optimisations are off.
     pub(super) filtered: Vec<SectionSlice>,
 }
 
@@ -94,7 +94,7 @@ pub(super) fn count_in_indexes(plan: &Plan, outlet: &mut Outlet<'_, Tally>) -> R
         if pieces.iter().any(|piece| piece.action.reads_pages()) {
             found = presence(&*selected.section, &selected.slice, &context.visible(), &restores);
         }
-        let deleted = found.iter().filter(|found| found.is_listed && found.has_deletes);
+        let deleted = found.iter().filter(|found| found.is_listed && found.may_be_hidden);
         with_deletes.extend(deleted.map(|found| streams.get(found.stream).raw_bytes));
         presences.push(found);
     }
@@ -145,7 +145,7 @@ impl Uncounted {
             rest.streams = rest.streams.without(&taken.streams);
             (!taken.is_empty()).then(|| SectionSlice::new(section, taken, action))
         };
-        self.filtered.extend(take(&|stream, found| found.has_deletes && stream.raw_bytes < filters_below));
+        self.filtered.extend(take(&|stream, found| found.may_be_hidden && stream.raw_bytes < filters_below));
         self.demoted.extend(take(&|_, found| found.needs_labels));
         if let Some(too_large) = take(&|_, _| action.asks_rows()) {
             estimate(&too_large, tally);

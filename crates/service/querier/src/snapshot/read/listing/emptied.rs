@@ -1,7 +1,7 @@
-//! Removes the streams from a listing whose rows in the range are all deleted.
+//! Removes the streams from a listing whose rows in the range are all deleted or expired.
 //!
 //! A stream's labels and times usually decide. A second snapshot counts the visible rows of the other streams, such as
-//! those that a request with a line filter may have emptied.
+//! those that a request with a line filter or a rule on the level may have emptied.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -22,7 +22,7 @@ use crate::{
     },
 };
 
-/// Returns `sources` without the streams that delete requests have emptied.
+/// Returns `sources` without the streams that delete requests or retention have emptied.
 pub(super) async fn remove(context: &Arc<ReadContext>, sources: Vec<Source>) -> Result<Vec<Source>, Failure> {
     if context.visible().shows_all(context.scope.range) {
         return Ok(sources);
@@ -53,7 +53,7 @@ pub(super) async fn remove(context: &Arc<ReadContext>, sources: Vec<Source>) -> 
 fn doubtful(sources: &[Source]) -> HashMap<Labels, TimeRange> {
     let mut doubtful: HashMap<Labels, TimeRange> = HashMap::new();
     for (stream, presence) in listed(sources) {
-        if presence.has_deletes && !presence.is_certain && !stream.has_demoted() {
+        if presence.may_be_hidden && !presence.is_certain && !stream.has_demoted() {
             let times = doubtful.entry(stream.labels()).or_insert(stream.times());
             *times = hull([*times, stream.times()]);
         }

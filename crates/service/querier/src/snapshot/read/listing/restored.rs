@@ -45,7 +45,7 @@ pub(super) fn plan(
             for presence in &mut presences {
                 let stream = section.index.streams().get(presence.stream);
                 presence.needs_labels |=
-                    presence.has_deletes && demoted_rows <= OPTIONAL_ROWS_MAX && stream.has_demoted();
+                    presence.may_be_hidden && demoted_rows <= OPTIONAL_ROWS_MAX && stream.has_demoted();
             }
             let unlabelled = presences.iter().filter(|presence| presence.needs_labels);
             let restored = scope.of(unlabelled.map(|presence| presence.stream).collect());
