@@ -29,6 +29,7 @@ mod rate_shares;
 mod reading;
 mod replacement;
 mod results_cache;
+mod retention_preview;
 mod retention_size;
 mod ring_stores;
 mod rollout;

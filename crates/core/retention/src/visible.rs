@@ -32,13 +32,12 @@ pub struct Visible {
     now: Timestamp,
     cutoff: Timestamp,
     deletions: Deletions,
-    hidden: Vec<bool>,
 }
 
 impl Visible {
     /// Creates a filter for the rows that `retention` keeps at `now` and no deletion covers.
     pub fn new(retention: Retention, now: Timestamp, deletions: impl Into<Deletions>) -> Self {
-        Self { retention, now, cutoff: Timestamp::MIN, deletions: deletions.into(), hidden: Vec::new() }
+        Self { retention, now, cutoff: Timestamp::MIN, deletions: deletions.into() }
     }
 
     /// Also hides the rows before `cutoff`, in every stream.
@@ -149,11 +148,9 @@ impl Visible {
         if self.shows_rows(&rows) {
             return Ok(rows);
         }
-        self.hidden.clear();
-        self.hidden.resize(rows.len(), false);
-        self.mark_expired(&rows);
-        self.deletions.mark(&rows, &mut self.hidden)?;
-        let kept: Vec<u32> = (0..rows.len() as u32).filter(|&i| !self.hidden[i as usize]).collect();
+        let mut hidden = self.expired(&rows);
+        self.deletions.mark(&rows, &mut hidden)?;
+        let kept: Vec<u32> = (0..rows.len() as u32).filter(|&i| !hidden[i as usize]).collect();
         Ok(match (kept.first(), kept.last()) {
             _ if kept.len() == rows.len() => rows,
             (Some(&first), Some(&last)) if (last - first) as usize + 1 == kept.len() => {
@@ -164,16 +161,19 @@ impl Visible {
         })
     }
 
-    fn mark_expired(&mut self, rows: &Rows) {
+    /// Returns for each row whether it has expired, or lies before the cutoff.
+    pub fn expired(&self, rows: &Rows) -> Vec<bool> {
+        let mut expired = vec![false; rows.len()];
         for (labels, range) in rows.streams() {
             let (any_kept_since, all_kept_since) = self.kept_since(labels);
             let mut period_of = self.retention.of_rows(labels, &rows.metadata);
             for row in range {
                 let time = Timestamp(rows.timestamps[row]);
-                self.hidden[row] =
+                expired[row] =
                     time < any_kept_since || (time < all_kept_since && time < period_of(row).since(self.now));
             }
         }
+        expired
     }
 }
 

@@ -42,8 +42,7 @@ pub(crate) async fn map_sections<T>(
     map: impl Fn(usize, &SectionIndex) -> Result<T, CompactError>,
 ) -> Result<Vec<Option<T>>, CompactError> {
     let reader = Reader::direct(store.clone()).reserving(memory);
-    let streams = sections.iter().map(|(_, section)| section.index_weight()).max().unwrap_or(0);
-    let at_once = ((STREAMS_AT_ONCE / streams.max(1)) as usize).clamp(1, INDEX_READS_MAX);
+    let at_once = indexes_at_once(sections.iter().map(|(_, section)| *section));
     let reads: Vec<_> = sections.iter().enumerate().map(|(at, place)| map_index(&reader, *place, at, &map)).collect();
     stream::iter(reads).buffered(at_once).try_collect().await
 }
@@ -54,8 +53,19 @@ async fn map_index<T>(
     at: usize,
     map: &impl Fn(usize, &SectionIndex) -> Result<T, CompactError>,
 ) -> Result<Option<T>, CompactError> {
-    match read_index(reader, object, section).await {
-        Ok(index) => map(at, &index).map(Some),
+    unless_unreadable(read_index(reader, object, section).await)?.map(|index| map(at, &index)).transpose()
+}
+
+/// Returns the number of indexes of `sections` that may be read together.
+pub(crate) fn indexes_at_once<'a>(sections: impl Iterator<Item = &'a SectionEntry>) -> usize {
+    let streams = sections.map(SectionEntry::index_weight).max().unwrap_or(0);
+    ((STREAMS_AT_ONCE / streams.max(1)) as usize).clamp(1, INDEX_READS_MAX)
+}
+
+/// Turns the failure to read a missing or damaged object into `None`.
+pub(crate) fn unless_unreadable<T>(read: Result<T, CompactError>) -> Result<Option<T>, CompactError> {
+    match read {
+        Ok(found) => Ok(Some(found)),
         Err(CompactError::Blob(
             BlobError::NotFound { .. } | BlobError::InvalidRange { .. } | BlobError::NotServed { .. },
         )) => Ok(None),

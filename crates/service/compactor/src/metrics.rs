@@ -48,6 +48,7 @@ pub(crate) struct CompactorMetrics {
     root_size: Gauge,
     disk_used: Gauge,
     disk_size: Gauge,
+    pub(crate) disk_limit_suspended: Gauge,
     losses: Family<[(&'static str, &'static str); 1], Gauge>,
 }
 
@@ -107,6 +108,10 @@ impl CompactorMetrics {
             ),
             disk_used: registry.metric("skald_compactor_store_disk_used_bytes", "Use of a filesystem store's disk"),
             disk_size: registry.metric("skald_compactor_store_disk_size_bytes", "Size of a filesystem store's disk"),
+            disk_limit_suspended: registry.metric(
+                "skald_compactor_store_disk_limit_suspended",
+                "1 while other files alone reach retention_disk_percent, which then removes no lines",
+            ),
             losses: registry.metric("skald_compactor_losses", losses),
         }
     }
@@ -140,6 +145,7 @@ impl CompactorMetrics {
     pub(crate) fn stop_leading(&self) {
         self.losses(&[]);
         self.disk(DiskSpace::default());
+        self.disk_limit_suspended.set(0);
         self.oldest_line_age.set(0);
         self.cutoff_ages.clear();
     }

@@ -46,7 +46,7 @@ pub(crate) use self::{
     group::{Copying, Group, Input, TargetRun},
     pages::{PAGES_AT_ONCE, add_rows, fetch_pages, read_index, read_indexes},
     probe::CopyProbe,
-    reader::Reader,
+    reader::{LONE_ALLOWANCE, Reader},
     split::GroupPart,
 };
 use self::{

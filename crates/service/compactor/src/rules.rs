@@ -34,16 +34,25 @@ pub(crate) enum Fate {
 
 /// Decides from the catalog entry alone whether a section has expired at `now`.
 pub(crate) fn fate(entry: &Entry, retention: &Retention, now: Timestamp) -> Fate {
-    let newest = entry.section.tmax;
-    if newest >= retention.shortest().since(now) {
+    fate_at(entry, entry.section.tmax, retention, now)
+}
+
+/// Returns whether the catalog entry alone shows that no row of a section has expired at `now`.
+pub(crate) fn keeps_all(entry: &Entry, retention: &Retention, now: Timestamp) -> bool {
+    fate_at(entry, entry.section.tmin, retention, now) == Fate::Kept
+}
+
+/// Returns the fate of a section's rows at `time`.
+fn fate_at(entry: &Entry, time: Timestamp, retention: &Retention, now: Timestamp) -> Fate {
+    if time >= retention.shortest().since(now) {
         return Fate::Kept;
     }
-    if newest < retention.longest().since(now) {
+    if time < retention.longest().since(now) {
         return Fate::Expired;
     }
     let Some(stored) = entry.keep else { return Fate::Unclear };
     let keep = if stored.seconds == 0 { Keep::Forever } else { Keep::For(Duration::from_secs(stored.seconds)) };
-    let is_due = newest < keep.since(now);
+    let is_due = time < keep.since(now);
     if stored.rules == class(retention, keep).rules {
         if is_due { Fate::Expired } else { Fate::Kept }
     } else if stored.rules == partial_class(retention, keep).rules && !is_due {

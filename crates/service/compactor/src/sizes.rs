@@ -25,6 +25,10 @@ pub(crate) const DISK_SPARES: Duration = Duration::from_secs(3600);
 /// Percentage from which a disk without a limit is announced as nearly full. Ingesters reject pushes from 90.
 const DISK_WARNING_PERCENT: u64 = 80;
 
+/// The warning while [`Sizes::is_full_of_other_files`].
+pub(crate) const LIMIT_SUSPENDED: &str = "other files alone reach compactor.retention_disk_percent, so it removes no \
+                                          lines, and pushes fail once the disk is full; remove other files or enlarge the disk";
+
 /// Runs that may be copies are merged ahead of their time once they fill one part in this many of a tenant's size.
 const OVERLAP_DIVISOR: u64 = 10;
 
@@ -67,7 +71,7 @@ impl Sizes {
         content: &Arc<Content>,
         now: Now,
     ) -> Result<Cutoffs, CompactError> {
-        let room = self.room_on_disk(catalog).await?;
+        let room = self.room_under_limit(catalog).await?;
         let sizes = self.clone();
         let content = content.clone();
         blocking(move || sizes.plan(&content, room, now)).await.map_err(CompactError::from_blocking)
@@ -82,7 +86,7 @@ impl Sizes {
         now: Now,
     ) -> Result<Cutoffs, CompactError> {
         let mut cutoffs = content.root().cutoffs.clone();
-        let Some(room) = self.room_on_disk(catalog).await? else { return Ok(cutoffs) };
+        let Some(room) = self.room_under_limit(catalog).await? else { return Ok(cutoffs) };
         let sizes = self.clone();
         let plan = move || {
             let entries: Vec<&Entry> = sizes.limited(&stored, now).into_values().flatten().collect();
@@ -165,10 +169,25 @@ impl Sizes {
         cutoffs
     }
 
-    /// The bytes that the limit leaves for sections, beside other files. Replaced objects stay for the grace period, and
+    /// Whether other files alone reach the target of the disk. Removing all rows would not bring it below then, and the
+    /// files may be gone in a moment, so no unexpired row is given up.
+    pub(crate) async fn is_full_of_other_files(&self, catalog: &Catalog) -> Result<bool, CompactError> {
+        let is_full = self.disk().await.is_some_and(|disk| disk.used_bytes >= self.disk_policy.target_bytes(disk));
+        Ok(is_full && self.room_on_disk(catalog).await? == Some(0))
+    }
+
+    /// The room to which the sections are cut. `None` without a limit, and while other files alone reach it.
+    async fn room_under_limit(&self, catalog: &Catalog) -> Result<Option<u64>, CompactError> {
+        if self.disk_policy.limit == 0 {
+            return Ok(None);
+        }
+        Ok(self.room_on_disk(catalog).await?.filter(|room| *room > 0))
+    }
+
+    /// The bytes that the target leaves for sections, beside other files. Replaced objects stay for the grace period, and
     /// count as free: otherwise every round until then would cut again.
     async fn room_on_disk(&self, catalog: &Catalog) -> Result<Option<u64>, CompactError> {
-        let Some(before) = self.disk().await.filter(|_| self.disk_policy.limit > 0) else { return Ok(None) };
+        let Some(before) = self.disk().await else { return Ok(None) };
         let mut objects = 0;
         for prefix in [keys::all_segments_prefix(catalog.shard()), keys::LOGS_PREFIX.to_owned()] {
             objects += catalog.list_all(&prefix).await?.iter().map(|meta| meta.size).sum::<u64>();

@@ -13,6 +13,7 @@ mod imported;
 mod metadata;
 mod not_served;
 mod periods;
+mod preview;
 mod progress;
 mod reclaim;
 mod recovery;

@@ -235,6 +235,14 @@ groups:
           summary: 'The disk of the store at {{ $labels.instance }} will be nearly full within three days'
           description: 'Pushes fail on a full disk. To remove the oldest lines instead, set compactor.retention_disk_percent and compactor.retention_enabled.'
           runbook: docs/runbooks.md#skaldstorediskfilling
+      - alert: SkaldStoreDiskFullOfOtherFiles
+        expr: max by (namespace, instance) (skald_compactor_store_disk_limit_suspended) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Other files alone fill the disk of the store at {{ $labels.instance }} to its limit'
+          description: 'compactor.retention_disk_percent removes no lines meanwhile, so pushes fail once the disk is full. Remove other files, or enlarge the disk.'
+          runbook: docs/runbooks.md#skaldstorediskfullofotherfiles
       - alert: SkaldCatalogOutgrowsMemory
         expr: |
           max by (namespace, job) (skald_compactor_catalog_memory_bytes / skald_compactor_catalog_memory_limit_bytes) > 0.8

@@ -996,7 +996,7 @@ paths:
       summary: Preview the effect of retention, by tenant
       x-roles: [compactor]
       parameters: [{name: at, in: query, schema: {type: string}, description: "Time to preview. Default: now."}]
-      responses: {"200": {description: "Lines and bytes that would be removed and kept, the `oldest` line that stays, and the `cutoff` of retention by size. For a filesystem store also the `disk`, with a `warning` if it is nearly full.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      responses: {"200": {description: "Lines and bytes that would be removed and kept, the `oldest` line that stays, and the `cutoff` of retention by size. For a filesystem store also the `disk`. A `warning` tells of a nearly full disk, or of lines that could not be read.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {}, status: 200}]
 
   /ring:

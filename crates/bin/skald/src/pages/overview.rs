@@ -12,7 +12,7 @@ use crate::{installation::SLOW_BUILD, process::StatusRow, shared::Shared};
 pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>, of_roles: Vec<StatusRow>) -> Markup {
     let stored = crate::all_tenants::stored(&shared, &Default::default()).await;
     let rows = skald_runtime::blocking(move || {
-        let config = &shared.config;
+        let (config, metrics) = (&shared.config, metrics.encode());
         let mut rows = vec![("Health", health(&shared))];
         rows.extend(shared.monitor.zone_problem().map(|problem| ("Zones", problem)));
         rows.extend(of_roles.iter().map(|(heading, text)| (*heading, text())));
@@ -21,9 +21,9 @@ pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>, of_roles: Vec<
         if config.storage_config.backend == Backend::Filesystem && !directory.starts_with(&config.common.path_prefix) {
             rows.push(("Disk of the store", disk(directory)));
         }
-        rows.push(("Retention", retention(config)));
+        rows.push(("Retention", retention(config, &metrics)));
         rows.push(("Oldest line", stored.map_or_else(|reason| format!("Unknown: {reason}"), |all| oldest(&all))));
-        rows.push(("Refused lines", refused(config, &metrics.encode())));
+        rows.push(("Refused lines", refused(config, &metrics)));
         rows.extend(SLOW_BUILD.map(|warning| ("Build", warning.to_owned())));
         rows
     });
@@ -48,7 +48,7 @@ fn disk(path: &Path) -> String {
     }
 }
 
-fn retention(config: &Config) -> String {
+fn retention(config: &Config, metrics: &str) -> String {
     if !config.compactor.retention_enabled {
         return "Off: lines are kept for ever (compactor.retention_enabled).".to_owned();
     }
@@ -61,6 +61,10 @@ fn retention(config: &Config) -> String {
     }
     if let percent @ 1.. = config.compactor.retention_disk_percent {
         text += &format!(" The oldest go early when the disk is {percent} % full.");
+        if metrics.lines().any(|line| line == "skald_compactor_store_disk_limit_suspended 1") {
+            text += " That is suspended, because other files alone reach this limit. Pushes fail once the disk is full: \
+                     remove other files, or enlarge the disk.";
+        }
     }
     text
 }
@@ -84,5 +88,21 @@ fn refused(config: &Config, metrics: &str) -> String {
     match counts.is_empty() {
         true => "None at this process.".to_owned(),
         false => format!("{}. The log of this process names the senders.", counts.join(", ")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retention_says_when_other_files_suspend_the_limit_of_the_disk() {
+        let mut config = Config::default();
+        config.compactor.retention_enabled = true;
+        config.compactor.retention_disk_percent = 80;
+        for value in [0, 1] {
+            let text = retention(&config, &format!("up 1\nskald_compactor_store_disk_limit_suspended {value}\n"));
+            assert_eq!(text.contains("other files alone"), value == 1, "{text}");
+        }
     }
 }

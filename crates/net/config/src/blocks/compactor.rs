@@ -18,7 +18,8 @@ pub struct CompactorConfig {
     pub retention_enabled: bool,
     /// Default `0`. When the disk of a `filesystem` store is fuller than this percentage, the oldest lines of all
     /// tenants are removed, except the lines of the last hour. This needs `retention_enabled`. `0` sets no limit. Other
-    /// files on the disk count too. A value above `ingester.wal.disk_full_threshold` is lowered to it. The steps for
+    /// files on the disk count too, but while they alone reach the limit, it removes nothing. A value above
+    /// `ingester.wal.disk_full_threshold` is lowered to it. The steps for
     /// [a full disk](retention-and-deletes.md#a-full-disk) begin 5 percentage points above this value, and at the
     /// latest shortly before that threshold.
     pub retention_disk_percent: u32,

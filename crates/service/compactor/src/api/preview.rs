@@ -1,5 +1,7 @@
 //! Retention preview: applies the rules of all tenants to the catalog without changing it.
 
+mod count;
+
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{
@@ -7,18 +9,20 @@ use axum::{
     extract::{Query, State},
 };
 use serde::{Deserialize, Serialize};
-use skald_catalog::{Catalog, Content, Cutoffs, Entry, kept_after};
+use skald_catalog::{Catalog, Content, Cutoffs, Entry};
 use skald_memory::Memory;
 use skald_model::{TenantId, Timestamp};
+use skald_retention::Visible;
 use skald_server::ApiError;
 
+use self::count::Kept;
 use super::common::{Api, Seconds, bad_request, bad_time, catalog_error, parse_time};
 use crate::{
     disk::DiskSpace,
     error::CompactError,
-    indexes::map_indexes,
     periods::Periods,
-    rules::{Fate, fate},
+    rules::{Fate, fate, keeps_all},
+    sizes::LIMIT_SUSPENDED,
     time::Now,
 };
 
@@ -55,9 +59,19 @@ pub(super) async fn retention(
     let catalog = api.requests.catalog();
     let cutoffs = api.sizes.cutoffs(catalog, &content, now).await.map_err(catalog_error)?;
     let disk = api.sizes.disk().await;
-    let warning = disk.and_then(|disk| api.sizes.warning(disk, api.retention_enabled)).or_else(|| now.warning());
-    let tenants =
+    let (tenants, unreadable) =
         preview(catalog, &api.memory, &content, &cutoffs, &api.sizes.periods, at).await.map_err(catalog_error)?;
+    let is_suspended =
+        api.sizes.disk_policy.limit > 0 && api.sizes.is_full_of_other_files(catalog).await.map_err(catalog_error)?;
+    let warnings = [
+        (unreadable > 0).then(|| {
+            format!("{unreadable} lines cannot be read, and are counted as staying; run skaldctl bucket verify")
+        }),
+        is_suspended.then(|| LIMIT_SUSPENDED.to_owned()),
+        disk.and_then(|disk| api.sizes.warning(disk, api.retention_enabled)),
+        now.warning(),
+    ];
+    let warning = warnings.into_iter().flatten().reduce(|all, next| format!("{all}; {next}"));
     Ok(Json(Preview { enabled: api.retention_enabled, at: Seconds(at), tenants, disk, warning }))
 }
 
@@ -83,9 +97,11 @@ struct TenantPreview {
     cutoff: Option<Seconds>,
 }
 
-/// Computes the effect of retention periods and `cutoffs` on `content` at `now`, even if retention is disabled.
+/// Computes the effect of the configured periods and of `cutoffs` on `content` at `now`, even if retention is disabled or a
+/// period has yet to hold. Also returns the number of rows that could not be decided.
 ///
-/// Sections with streams of several periods are counted per stream, and their bytes in proportion to the lines.
+/// Rows count as soon as queries hide them, although the compactor may remove them later. The bytes of a section are
+/// divided in proportion to its rows.
 async fn preview(
     catalog: &Catalog,
     memory: &Memory,
@@ -93,45 +109,46 @@ async fn preview(
     cutoffs: &Cutoffs,
     periods: &Periods,
     now: Timestamp,
-) -> Result<Vec<TenantPreview>, CompactError> {
+) -> Result<(Vec<TenantPreview>, u64), CompactError> {
     let mut tenants: BTreeMap<&TenantId, _> = BTreeMap::new();
     let mut unclear = Vec::new();
     for entry in content.entries() {
         let id = entry.tenant();
-        let (rules, tenant) = tenants.entry(id).or_insert_with(|| {
-            let cutoff = cutoffs.get(id).copied().map(Seconds);
-            (periods.configured(id), TenantPreview { tenant: id.to_string(), cutoff, ..Default::default() })
+        let cutoff = cutoffs.get(id).copied();
+        let since = cutoff.unwrap_or(Timestamp::MIN);
+        let (rules, visible, tenant) = tenants.entry(id).or_insert_with(|| {
+            let rules = periods.configured(id);
+            let visible = Arc::new(Visible::new(rules.clone(), now, Vec::new()).cut_off(since));
+            (
+                rules,
+                visible,
+                TenantPreview { tenant: id.to_string(), cutoff: cutoff.map(Seconds), ..Default::default() },
+            )
         });
-        let since = rules.longest().since(now);
-        match fate(entry, rules, now) {
-            Fate::Expired => tenant.add(entry, entry.section.rows, since),
-            Fate::Kept => tenant.add(entry, 0, since),
-            Fate::Unclear => unclear.push((entry, rules.clone())),
+        if entry.section.tmax < since || fate(entry, rules, now) == Fate::Expired {
+            tenant.add(entry, Kept::NONE);
+        } else if entry.section.tmin >= since && keeps_all(entry, rules, now) {
+            tenant.add(entry, Kept::all_of(entry));
+        } else {
+            unclear.push((entry, visible.clone()));
         }
     }
-    let expired = map_indexes(catalog.store(), memory, &unclear, |_, rules, index| {
-        let expired = index.streams().iter().filter(|stream| stream.tmax < rules.of(&stream.labels()).since(now));
-        Ok(expired.map(|stream| stream.rows).sum::<u64>())
-    });
-    let expired = expired.await?;
-    for ((entry, _), rows) in unclear.iter().zip(expired) {
-        if let Some((rules, tenant)) = tenants.get_mut(entry.tenant()) {
-            tenant.add(entry, rows.unwrap_or_default(), rules.longest().since(now));
+    let mut unreadable = 0;
+    for ((entry, _), kept) in unclear.iter().zip(count::kept(catalog.store(), memory, &unclear).await?) {
+        unreadable += if kept.is_none() { entry.section.rows } else { 0 };
+        if let Some((.., tenant)) = tenants.get_mut(entry.tenant()) {
+            tenant.add(entry, kept.unwrap_or(Kept::all_of(entry)));
         }
     }
-    Ok(tenants.into_values().map(|(_, tenant)| tenant).collect())
+    Ok((tenants.into_values().map(|(.., tenant)| tenant).collect(), unreadable))
 }
 
 impl TenantPreview {
-    /// Adds a section of which `expired` rows are past their period. No period reaches further back than `since`.
-    fn add(&mut self, entry: &Entry, expired: u64, since: Timestamp) {
-        let cutoff = self.cutoff.map_or(Timestamp::MIN, |cutoff| cutoff.0);
-        let kept = kept_after(&entry.section, entry.section.rows - expired, cutoff);
-        self.goes.add(entry, entry.section.rows - kept);
-        self.stays.add(entry, kept);
-        let oldest = entry.section.tmin.max(cutoff).max(since);
-        if kept > 0 && self.oldest.is_none_or(|known| oldest < known.0) {
-            self.oldest = Some(Seconds(oldest));
+    fn add(&mut self, entry: &Entry, kept: Kept) {
+        self.goes.add(entry, entry.section.rows.saturating_sub(kept.rows));
+        self.stays.add(entry, kept.rows);
+        if kept.rows > 0 && self.oldest.is_none_or(|known| kept.oldest < known.0) {
+            self.oldest = Some(Seconds(kept.oldest));
         }
     }
 }

@@ -8,8 +8,8 @@ use skald_retention::TrustedTime;
 
 use super::{context::Context, merge::rewrite_group};
 use crate::{
-    config::CompactorConfig, error::CompactError, overlaps::Overlap, schedule::Schedule, summary::FoldSummary,
-    time::Now,
+    config::CompactorConfig, disk::DiskSpace, error::CompactError, overlaps::Overlap, schedule::Schedule,
+    sizes::LIMIT_SUSPENDED, summary::FoldSummary, time::Now,
 };
 
 /// Keeps the cutoffs up to date.
@@ -35,7 +35,7 @@ impl CutJob {
         }
         self.schedule.restart(context.clock.now());
         if let Some(disk) = context.sizes.disk().await {
-            context.metrics.disk(disk);
+            report_disk(context, disk).await;
             if let Some(warning) = context.sizes.warning(disk, context.config.retention_enabled) {
                 tracing::warn!("{warning}");
             }
@@ -69,6 +69,20 @@ impl CutJob {
             tracing::warn!("lifts the cutoffs of retention by size that lie in the future");
             cutoffs.retain(|_, cutoff| !now.is_ahead(*cutoff));
         }
+    }
+}
+
+/// Sets the metrics of the `disk`, and warns when other files begin to suspend its limit.
+pub(super) async fn report_disk(context: &Context, disk: DiskSpace) {
+    context.metrics.disk(disk);
+    if context.disk_policy().limit == 0 {
+        return;
+    }
+    // A failing store also fails the job, which reports it.
+    let Ok(is_suspended) = context.sizes.is_full_of_other_files(context.state.catalog()).await else { return };
+    let was_suspended = context.metrics.disk_limit_suspended.set(is_suspended.into()) == 1;
+    if is_suspended && !was_suspended {
+        tracing::warn!("{LIMIT_SUSPENDED}");
     }
 }
 

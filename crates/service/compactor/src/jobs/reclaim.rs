@@ -117,6 +117,9 @@ impl ReclaimJob {
         self.room_bytes = mark.saturating_sub(disk.used_bytes);
         if disk.used_bytes <= mark {
             self.stalled = None;
+            if disk.used_bytes < policy.target_bytes(disk) {
+                self.context.metrics.disk_limit_suspended.set(0);
+            }
             self.reserve.take(&self.context, disk).await;
             return Ok(FoldSummary::default());
         }
@@ -125,7 +128,7 @@ impl ReclaimJob {
         }
         let outcome = Box::pin(self.pass(disk)).await;
         let after = self.context.sizes.disk().await.unwrap_or(disk);
-        self.context.metrics.disk(after);
+        cut::report_disk(&self.context, after).await;
         self.reserve.take(&self.context, after).await;
         let is_freed = after.used_bytes <= policy.pressure_bytes(after);
         if is_freed {
@@ -198,7 +201,7 @@ impl ReclaimJob {
             }
         }
         // If the rows that may go cannot be removed, giving up more would not help.
-        let has_given_up = can_shrink && hidden::give_up_oldest(&mut self.context, disk);
+        let has_given_up = can_shrink && hidden::give_up_oldest(&mut self.context, disk).await?;
         Ok(has_given_up.then(FoldSummary::default))
     }
 }
@@ -231,8 +234,10 @@ async fn take(
         }
         Step::CutWholeObject if has_limit => {
             match shrink::cutoffs_past_obstacle(context, &context.stored_sections(), now, disk) {
-                Some(cutoffs) => cut::commit(context, cutoffs).await,
-                None => Ok(None),
+                Some(cutoffs) if !context.sizes.is_full_of_other_files(context.state.catalog()).await? => {
+                    cut::commit(context, cutoffs).await
+                }
+                _ => Ok(None),
             }
         }
         _ => Ok(None),

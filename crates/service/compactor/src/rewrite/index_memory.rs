@@ -40,7 +40,7 @@ struct State {
 }
 
 /// The memory of an index that is being decoded, or of the labels that a merge has built from indexes.
-pub(super) struct Claim(Arc<()>);
+pub(crate) struct Claim(Arc<()>);
 
 impl IndexMemory {
     pub(super) fn new(memory: &Memory) -> Self {

@@ -35,7 +35,7 @@ const READ_AHEAD_BYTES: u64 = 32 << 20;
 const READ_AHEAD_BYTES_MAX: u64 = 4 << 20;
 
 /// The allowance of [`Reader::pages`] for an input that is not read together with others.
-pub(super) const LONE_ALLOWANCE: u64 = 8 << 20;
+pub(crate) const LONE_ALLOWANCE: u64 = 8 << 20;
 
 /// Concurrent requests for the pages of one input.
 const PAGE_REQUESTS_MAX: usize = 16;
@@ -120,7 +120,7 @@ impl Reader {
     }
 
     /// Reserves `bytes` beside the indexes, for as long as the claim exists.
-    pub(super) async fn claim(&self, bytes: u64) -> Option<Claim> {
+    pub(crate) async fn claim(&self, bytes: u64) -> Option<Claim> {
         Some(self.index_memory.as_ref()?.claim(bytes).await)
     }
 

@@ -9,6 +9,7 @@ use std::{
 };
 
 use futures::executor::block_on;
+use prometheus_client::registry::Registry;
 use skald_blob::BlobStore;
 use skald_catalog::{GRACE, keys::RESERVE_KEY};
 use skald_limits::{Period, StreamRetention};
@@ -17,7 +18,7 @@ use skald_ring::PROTOCOL;
 use super::{
     cluster::Line,
     digits,
-    sharing::rings,
+    sharing::{metric, rings},
     site::{Harm, Site},
     sizes::days_ago,
 };
@@ -174,6 +175,48 @@ async fn the_reserve_makes_room_when_other_files_fill_the_disk() {
     assert!(disk.percent() <= 82, "{}", disk.percent());
     assert!((5..DAYS).contains(&disk.days_kept().await));
     disk.site.store.head(RESERVE_KEY).await.unwrap();
+}
+
+#[tokio::test]
+async fn no_unexpired_row_goes_while_other_files_alone_reach_the_limit() {
+    // limit, period, whether the rows are folded, percent of other files | days that stay
+    for case @ (limit, period, is_folded, others, expect) in [
+        (80, Period::ZERO, true, 81, DAYS),
+        (80, Period::ZERO, true, 90, DAYS),
+        (80, Period::ZERO, false, 90, DAYS),
+        (80, Period::minutes(3), true, 81, DAYS),
+        (0, Period::minutes(3), true, 86, DAYS),
+        (80, Period::hours(5 * 24 + 12), true, 81, 5),
+    ] {
+        let disk = Mounted::new((1..=DAYS).rev(), 5, limit).await;
+        if is_folded {
+            disk.site.settle().await;
+        }
+        disk.site.cluster.limits.lock().retention_period = period;
+        let mut registry = Registry::default();
+        let compactor = disk.site.cluster.start("c", true, &mut registry);
+        let free_bytes = disk.size_bytes - object_bytes(&disk.site.cluster.catalog);
+        for (other_bytes, is_suspended) in [(free_bytes.min(disk.size_bytes * others / 100), limit > 0), (0, false)] {
+            disk.others.store(other_bytes, Relaxed);
+            let round = compactor.run_now().await;
+            assert!(round.is_ok() || (other_bytes > 0 && !is_folded), "{case:?}: {round:?}");
+            assert_eq!(metric(&registry, "store_disk_limit_suspended") == 1, is_suspended, "{case:?}");
+        }
+        assert!(disk.site.cluster.content().await.root().cutoffs.is_empty(), "{case:?}");
+        assert_eq!(disk.days_kept().await, expect, "{case:?}");
+    }
+}
+
+#[tokio::test]
+async fn an_object_without_room_for_its_fold_stays_if_other_files_fill_the_disk() {
+    let disk = Mounted::new((1..=DAYS).rev(), 5, 80).await;
+    disk.fill_up();
+    // Enough for a commit, but not for the rows of a day.
+    disk.others.fetch_sub(disk.size_bytes / 500, Relaxed);
+    assert!(disk.site.cluster.compactor().run_now().await.is_err_and(|error| error.is_full()));
+    disk.others.store(0, Relaxed);
+    disk.site.round().await;
+    assert_eq!(disk.days_kept().await, DAYS);
 }
 
 #[tokio::test]

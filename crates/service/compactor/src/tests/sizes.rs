@@ -34,7 +34,11 @@ pub(super) async fn stored(site: &Site) -> u64 {
 }
 
 pub(super) async fn preview(compactor: &Compactor) -> Value {
-    let request = Request::get("/compactor/retention").body(Body::empty()).unwrap();
+    preview_with(compactor, "").await
+}
+
+pub(super) async fn preview_with(compactor: &Compactor, params: &str) -> Value {
+    let request = Request::get(format!("/compactor/retention?{params}")).body(Body::empty()).unwrap();
     let response = compactor.router().oneshot(request).await.unwrap();
     serde_json::from_slice(&axum::body::to_bytes(response.into_body(), 10_000).await.unwrap()).unwrap()
 }
@@ -93,7 +97,8 @@ async fn a_cutoff_can_lie_within_a_section() {
 #[tokio::test]
 async fn a_disk_is_cut_once_and_announced_if_nothing_limits_it() {
     // the limit, eighths of the rows for which 85 % of the disk have room | rows that stay, a warning
-    for (percent, eighths, expect, warns) in [(0, 0, 4, true), (85, 9, 4, false), (85, 5, 2, false), (85, 0, 1, false)]
+    for (percent, eighths, expect, warns) in
+        [(0, 0, 4, true), (85, 9, 4, false), (85, 5, 2, false), (85, 1, 1, false), (85, 0, 4, true)]
     {
         let (mut site, bytes) = four_days().await;
         site.cluster.config.disk_percent = percent;

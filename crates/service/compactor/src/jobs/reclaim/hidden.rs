@@ -9,6 +9,7 @@ use skald_segment::SectionEntry;
 
 use crate::{
     disk::{DiskPolicy, DiskSpace},
+    error::CompactError,
     jobs::context::Context,
     rules::likely_period,
 };
@@ -31,16 +32,21 @@ impl Hidden<'_> {
     }
 }
 
-/// Lets the other steps remove as many hidden rows as `disk` needs to take pushes. Returns false if it needs none, or
-/// there are no more.
-pub(super) fn give_up_oldest(context: &mut Context, disk: DiskSpace) -> bool {
+/// Lets the other steps remove as many hidden rows as `disk` needs to take pushes. Returns false if it needs none,
+/// there are no more, or other files alone fill it.
+pub(super) async fn give_up_oldest(context: &mut Context, disk: DiskSpace) -> Result<bool, CompactError> {
     let mark = DiskPolicy { limit: 0, ..context.disk_policy() }.target_bytes(disk);
-    if disk.used_bytes <= mark || !context.periods.has_pending() {
-        return false;
+    if disk.used_bytes <= mark
+        || !context.periods.has_pending()
+        || context.sizes.is_full_of_other_files(context.state.catalog()).await?
+    {
+        return Ok(false);
     }
     let headroom = (disk.size_bytes / HEADROOM_DIVISOR).min(HEADROOM_BYTES_MAX);
     let stored = context.stored_sections();
-    let Some(time) = time_that_frees(&find(context, &stored), disk.used_bytes - mark + headroom) else { return false };
+    let Some(time) = time_that_frees(&find(context, &stored), disk.used_bytes - mark + headroom) else {
+        return Ok(false);
+    };
     let age = Duration::from_nanos(context.bucket_time.0.abs_diff(time.0));
     context.periods.limit_hidden_rows(Keep::For(age));
     // Helpers would keep these rows.
@@ -49,7 +55,7 @@ pub(super) fn give_up_oldest(context: &mut Context, disk: DiskSpace) -> bool {
         before_ms = time.as_millis(),
         "the disk of the store is nearly full: gives up the oldest lines that a retention_period below a day hides"
     );
-    true
+    Ok(true)
 }
 
 fn find<'a>(context: &Context, stored: &'a [Entry]) -> Vec<Hidden<'a>> {
