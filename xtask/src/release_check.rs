@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The commit of the last release.
-const LAST_RELEASE: &str = "e9d7cd8d";
+const LAST_RELEASE: &str = "53920e3d";
 
 /// The segment format that the last release does not know, if there is one.
 const NEWER_FORMAT: Option<&str> = None;
