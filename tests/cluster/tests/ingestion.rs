@@ -33,7 +33,8 @@ async fn rules_demotion_and_catch_up() -> Result<()> {
     let folder = tempfile::tempdir().context("a folder")?;
     let overrides = folder.path().join("overrides.yaml");
     std::fs::write(&overrides, OVERRIDES).context("overrides")?;
-    let config = "auth_enabled: true\nruntime_config: {file: overrides.yaml}\n";
+    let config = "auth_enabled: true\nruntime_config: {file: overrides.yaml}\n\
+        limits_config: {ingestion_rules: [{name: passwords, action: replace, fields: [password]}]}\n";
     std::fs::write(folder.path().join("skald.yaml"), config).context("a file")?;
 
     let address = own_address();
@@ -47,6 +48,7 @@ async fn rules_demotion_and_catch_up() -> Result<()> {
     poll("readiness", async || Ok(rules.get("/ready", &[]).await.is_ok_and(|(status, _)| status == 200))).await?;
 
     ensure!(stored(&rules, &["GET /healthz", "GET /?token=abc"]).await? == ["GET /?FIRST"], "the rules do not apply");
+    ensure!(stored(&rules, &["password=abc"]).await? == ["password=<redacted>"], "the common mask does not apply");
     let (_, metrics) = rules.get("/metrics", &[]).await?;
     let dropped = r#"skald_distributor_rule_dropped_lines_total{rule="noise",tenant="rules"} 1"#;
     ensure!(metrics.lines().any(|line| line == dropped), "no {dropped}");

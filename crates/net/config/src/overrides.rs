@@ -6,11 +6,13 @@
 //!     ingestion_rate_mb: 20
 //! ```
 //!
-//! A tenant inherits `limits_config` and overrides the keys that it lists. Lists are replaced as a whole. As in the
-//! configuration file, unknown keys are errors and Loki's keys without effect are warnings.
+//! A tenant inherits `limits_config` and overrides the keys that it lists. Lists are replaced as a whole, except
+//! that the common `replace` rules stay. As in the configuration file, unknown keys are errors and Loki's keys
+//! without effect are warnings.
 
 use std::collections::HashSet;
 
+use skald_ingestion::{inherited_rule_warnings, new_rule_problems, rule_warnings, with_inherited_rules};
 use skald_limits::{Limits, LimitsTable};
 use skald_model::{NO_AUTH_TENANT, TenantId};
 use yaml_serde::Value;
@@ -44,6 +46,19 @@ const FOREIGN: [(&str, &str); 2] = [
 /// # Errors
 /// All problems in the file. The caller should keep its current table.
 pub fn parse(file: &str, text: &str, config: &Config) -> Result<(LimitsTable, Vec<Problem>), ConfigError> {
+    parse_change(file, text, config, None)
+}
+
+/// Like [`parse`], for a table that replaces the `current` one of a running process, if there is one.
+///
+/// # Errors
+/// As for [`parse`], and the mistakes that only new ingestion rules are refused for.
+pub fn parse_change(
+    file: &str,
+    text: &str,
+    config: &Config,
+    current: Option<&LimitsTable>,
+) -> Result<(LimitsTable, Vec<Problem>), ConfigError> {
     let base = &config.limits_config;
     let tree = schema::of(&Config { limits_config: base.clone(), ..Config::default() });
     let base_limits = schema::node(&tree, &[LIMITS.to_owned()]).expect("the configuration has this block");
@@ -107,8 +122,14 @@ pub fn parse(file: &str, text: &str, config: &Config) -> Result<(LimitsTable, Ve
             // Inherited rules are valid, and compiling them for every tenant would be slow.
             if limits.ingestion_rules != base.ingestion_rules {
                 problems.extend(rule_problems(&limits));
-                let doubts = skald_ingestion::rule_warnings(&limits.ingestion_rules);
-                warnings.extend(doubts.iter().map(|text| Problem::new(&location, format!("overrides.{name}.{text}"))));
+                let (common, own) = (&base.ingestion_rules, &limits.ingestion_rules);
+                if let Some(current) = current {
+                    problems.extend(new_rule_problems(own, &current.for_tenant(&tenant).ingestion_rules));
+                }
+                let doubts = rule_warnings(own).into_iter().chain(inherited_rule_warnings(common, own));
+                warnings.extend(doubts.map(|text| Problem::new(&location, format!("overrides.{name}.{text}"))));
+                // After the checks, whose messages count the rules as the file does.
+                limits.ingestion_rules = with_inherited_rules(common, own);
             }
             let locate = |text: String| {
                 Problem::new(locations.of_text(&text).unwrap_or(&location), format!("overrides.{name}.{text}"))
@@ -133,20 +154,6 @@ pub fn parse(file: &str, text: &str, config: &Config) -> Result<(LimitsTable, Ve
     }
 }
 
-/// Checks that `table`, which was read from `file`, may replace the `current` one of a running process.
-///
-/// # Errors
-/// The problems of its new ingestion rules.
-pub fn check_change(file: &str, table: &LimitsTable, current: &LimitsTable) -> Result<(), ConfigError> {
-    let mut problems = Vec::new();
-    for (tenant, limits) in table.tenants() {
-        let current_rules = &current.for_tenant(tenant).ingestion_rules;
-        let texts = skald_ingestion::new_rule_problems(&limits.ingestion_rules, current_rules);
-        problems.extend(texts.iter().map(|text| Problem::new(file, format!("overrides.{tenant}.{text}"))));
-    }
-    if problems.is_empty() { Ok(()) } else { Err(problems.into()) }
-}
-
 /// The entries of a block, which may be empty.
 fn entries(value: Value, file: &str) -> Result<Vec<(String, Value)>, ConfigError> {
     let mapping = match value {
@@ -165,9 +172,9 @@ fn entries(value: Value, file: &str) -> Result<Vec<(String, Value)>, ConfigError
 
 #[cfg(test)]
 mod tests {
-    use super::parse;
+    use super::{parse, parse_change};
     use crate::{Config, steps};
-    use skald_limits::{ByteSize, Limits};
+    use skald_limits::{ByteSize, Limits, LimitsTable};
     use skald_model::TenantId;
 
     #[test]
@@ -207,6 +214,64 @@ mod tests {
             warnings[0].starts_with("o.yaml line 2: overrides.a.max_streams_per_user has no effect"),
             "{warnings:?}"
         );
+    }
+
+    /// A configuration with the common rules `a` and `b`, which mask, around the rule `between`.
+    fn with_common_rules(between: &str) -> Config {
+        let rules =
+            format!("[{{name: a, action: replace, regex: a}}, {between}, {{name: b, action: replace, fields: [b]}}]");
+        let limits_config = Limits { ingestion_rules: yaml_serde::from_str(&rules).unwrap(), ..Limits::default() };
+        Config { auth_enabled: true, limits_config, ..Config::default() }
+    }
+
+    const SAMPLE: &str = "{name: common, action: sample, ratio: 0.5}";
+    const OWN: &str = "{name: own, action: throttle, lines_per_second: 1}";
+
+    #[test]
+    fn common_masks_run_once_and_before_a_tenants_own_rules() {
+        let config = with_common_rules(SAMPLE);
+        for (settings, expect) in [
+            ("max_query_series: 1".to_owned(), "a:Replace common:Sample b:Replace"),
+            ("ingestion_rules: []".to_owned(), "a:Replace b:Replace"),
+            (format!("ingestion_rules: [{OWN}]"), "a:Replace b:Replace own:Throttle"),
+            (
+                format!("ingestion_rules: [{OWN}, {{name: a, action: replace, regex: a}}]"),
+                "b:Replace own:Throttle a:Replace",
+            ),
+            ("ingestion_rules: [{name: b, action: sample, ratio: 1}]".to_owned(), "a:Replace b:Sample"),
+        ] {
+            let (table, warnings) = parse("o.yaml", &format!("overrides: {{t: {{{settings}}}}}"), &config).unwrap();
+            let rules = &table.for_tenant(&TenantId::new("t").unwrap()).ingestion_rules;
+            let found = Vec::from_iter(rules.iter().map(|rule| format!("{}:{:?}", rule.name, rule.action)));
+            assert_eq!((found.join(" "), warnings), (expect.to_owned(), Vec::new()), "{settings}");
+        }
+    }
+
+    #[test]
+    fn an_inherited_mask_that_followed_a_change_of_names_gets_a_warning() {
+        for between in [
+            "{name: names, action: rename, from: c, to: b}",
+            "{name: names, action: relabel, relabel_configs: [{action: labeldrop, regex: c}]}",
+        ] {
+            let warnings = |own: &str| {
+                let text = format!("overrides: {{t: {{ingestion_rules: [{own}]}}}}");
+                parse("o.yaml", &text, &with_common_rules(between)).unwrap().1
+            };
+            let expect = "overrides.t.ingestion_rules: the common rule 'b' runs first here, not after 'names'";
+            assert!(matches!(&warnings(OWN)[..], [warning] if warning.text.starts_with(expect)), "{between}");
+            assert_eq!(warnings(&format!("{between}, {{name: b, action: replace, fields: [b]}}")), []);
+        }
+    }
+
+    #[test]
+    fn messages_do_not_count_inherited_rules() {
+        let config = with_common_rules(SAMPLE);
+        let current = LimitsTable::new(config.limits_config.clone());
+        for own in ["action: sample, ratio: 2", "action: drop, selector: '{} | __search__!=`x`'"] {
+            let text = format!("overrides: {{t: {{ingestion_rules: [{{name: r, {own}}}]}}}}");
+            let error = parse_change("o.yaml", &text, &config, Some(&current)).unwrap_err().to_string();
+            assert!(error.contains("overrides.t.ingestion_rules[0]."), "{error}");
+        }
     }
 
     /// Parses `tenants` tenants with the given settings and returns the number of steps taken.

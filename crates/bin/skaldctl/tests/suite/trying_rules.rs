@@ -36,3 +36,16 @@ async fn samples_are_shown_after_the_rules() {
         assert!(run.stderr.contains("regex: it has a line break") && run.stderr.ends_with(" idle\n"), "{}", run.stderr);
     }
 }
+
+#[tokio::test]
+async fn a_tenant_with_its_own_rules_keeps_the_common_masks() {
+    let dir = tempfile::tempdir().unwrap();
+    let [config, overrides] = ["skald.yaml", "overrides.yaml"].map(|name| dir.path().join(name).display().to_string());
+    std::fs::write(&config, CONFIG).unwrap();
+    let own = "{name: own, action: replace, regex: '[*]', replacement: masked}";
+    std::fs::write(&overrides, format!("overrides: {{t: {{ingestion_rules: [{own}]}}}}")).unwrap();
+    let files = ["--config.file", &config, "--overrides", &overrides];
+    let arguments = [&["--org-id=t", "try-rules", "-l", "a=1", "-oraw"][..], &files].concat();
+    let run = finish(command(&arguments), b"/up pw=x").await;
+    assert_eq!(run.stdout, "/up pw=masked\n", "{}", run.stderr);
+}

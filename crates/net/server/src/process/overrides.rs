@@ -116,10 +116,8 @@ impl Overrides {
         let is_started = self.is_started;
         // Thousands of tenants take tenths of a second to parse, which would delay requests on the runtime's threads.
         let parsed = blocking(move || {
-            let (table, warnings) = overrides::parse(&file, &text, &config)?;
-            if is_started {
-                overrides::check_change(&file, &table, &handle.current())?;
-            }
+            let current = is_started.then(|| handle.current());
+            let (table, warnings) = overrides::parse_change(&file, &text, &config, current.as_deref())?;
             let tenants = table.tenants().count();
             handle.replace(table);
             Ok::<_, ConfigError>((tenants, warnings))
