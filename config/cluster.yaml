@@ -17,7 +17,7 @@ server:
 common:
   path_prefix: /var/lib/skald
   replication_factor: 3 # each line goes to three ingesters; one may fail
-  instance_addr: "${INSTANCE_ADDR}" # empty: detected from the network
+  instance_addr: "${INSTANCE_ADDR:-}" # empty: detected from the network
   ring:
     heartbeat_timeout: 1m # an ingester without a heartbeat for this long counts as failed
     zone_awareness_enabled: false # true: replicas go to different zones; set availability_zone below
@@ -33,15 +33,15 @@ storage_config:
     endpoint: "${S3_ENDPOINT:-http://127.0.0.1:9000}"
     bucketnames: "${S3_BUCKET:-skald}"
     region: us-east-1
-    access_key_id: "${S3_ACCESS_KEY}" # both empty: taken from the environment or the instance's role
-    secret_access_key: "${S3_SECRET_KEY}"
+    access_key_id: "${S3_ACCESS_KEY:-}" # both empty: taken from the environment or the instance's role
+    secret_access_key: "${S3_SECRET_KEY:-}"
     s3forcepathstyle: true # true for MinIO and most other servers, false for Amazon
 
 ingester:
   memtable_size: 64MB
   memtable_age: 5m
   lifecycler:
-    availability_zone: "${ZONE}"
+    availability_zone: "${ZONE:-}"
     unregister_on_shutdown: true # false: a restart moves no streams
   wal:
     fsync: true # sync each push to disk before acknowledging it
@@ -59,17 +59,17 @@ query_range:
 cache:
   memory_size: 256MB
   disk:
-    directory: "${CACHE_DIR}" # one per process; survives restarts; empty: no disk cache
+    directory: "${CACHE_DIR:-}" # one per process; survives restarts; empty: no disk cache
     size: 10GB
   redis:
-    endpoint: "${REDIS_ENDPOINT}" # empty: no Redis; several addresses: a Redis Cluster
+    endpoint: "${REDIS_ENDPOINT:-}" # empty: no Redis; several addresses: a Redis Cluster
 
 compactor:
   compaction_interval: 1m
   retention_enabled: false # true: limits_config.retention_period and retention_stream take effect
 
 ruler:
-  alertmanager_url: "${ALERTMANAGER_URL}" # comma-separated; empty: alerts are only displayed
+  alertmanager_url: "${ALERTMANAGER_URL:-}" # comma-separated; empty: alerts are only displayed
   evaluation:
     query_frontend:
       address: "${FRONTEND_ADDRESS:-skald-query-frontend.default.svc:3100}" # runs the queries of rules
@@ -81,4 +81,4 @@ limits_config:
   split_queries_by_interval: 1h
 
 runtime_config:
-  file: "${OVERRIDES}" # for example config/overrides.yaml; reloaded when it changes
+  file: "${OVERRIDES:-}" # for example config/overrides.yaml; reloaded when it changes

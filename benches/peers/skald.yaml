@@ -8,7 +8,7 @@ server:
   log_level: warn
 memberlist:
   bind_port: 23102
-  join_members: [${MEMBERS}]
+  join_members: [${MEMBERS:-}]
 common:
   instance_addr: ${ADDRESS}
   path_prefix: ${ADDRESS}

@@ -31,6 +31,13 @@ Dots in a key stand for nested blocks. Write sizes as `64MB` or `1GB` (powers of
 `-config.expand-env` replaces variables before the file is parsed, so a variable can hold a number or a list. Put a password's
 variable in single quotes, as in `password: '${PASSWORD}'`. Its value can then have any sign, but `''` stands for one apostrophe.
 
+| Form | If the variable is unset or empty |
+|---|---|
+| `${NAME}` | A warning names it. The server does not start if it belongs to `auth`, a listener's TLS, `cluster_tls`, `memberlist.keys_file` or `server.http_listen_address`. |
+| `${NAME:-default}` | The default applies. `${NAME:-}` allows an empty value. |
+| `${NAME:=default}` | The default applies, also to later uses of the variable. |
+| `${NAME:?message}` | The message is an error, and the server does not start. |
+
 ";
 
 const TABLE_HEAD: &str = "\n| Key | Default | Description |\n|---|---|---|\n";

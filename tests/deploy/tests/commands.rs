@@ -76,6 +76,24 @@ async fn skaldctl(folder: &Path, arguments: &str) -> Result<String> {
     Ok(text.into_owned())
 }
 
+/// It opens no port, so it also runs without the variables of the servers' users.
+#[tokio::test]
+async fn skaldctl_warns_of_variables_without_a_value() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let folder = folder.path();
+    fs::create_dir(folder.join("objects"))?;
+    let config = "auth: {users_file: '${NO_USERS}'}\nstorage_config: {filesystem: {directory: objects}}";
+    fs::write(folder.join("skald.yaml"), config)?;
+    std::os::unix::fs::symlink(root().join("docs/example-loki"), folder.join("loki"))?;
+    fs::write(folder.join("loki.yaml"), read("docs/example-loki/loki.yaml")? + "\nruler: {external_url: '${NO_URL}'}")?;
+    let output =
+        skaldctl(folder, "import loki --config loki.yaml --expand-env --no-wait --config.file=skald.yaml").await?;
+    for warning in ["auth.users_file: ${NO_USERS} has no value", "ruler.external_url: ${NO_URL} has no value"] {
+        ensure!(output.matches(warning).count() == 1, "{output}");
+    }
+    Ok(())
+}
+
 async fn run_commands(text: &str) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();

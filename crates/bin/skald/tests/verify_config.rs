@@ -63,6 +63,22 @@ fn mistakes_are_named() -> Result<()> {
 }
 
 #[test]
+fn a_variable_without_a_value_is_named() -> Result<()> {
+    let folder = tempfile::tempdir().context("a folder")?;
+    let path = folder.path().join("c.yaml");
+    for (block, key, kind, is_valid) in
+        [("auth", "users_file", "CONFIG ERROR", false), ("ruler", "alertmanager_url", "warning", true)]
+    {
+        std::fs::write(&path, format!("{block}:\n  {key}: ${{NEVER_SET}}\n")).context("a file")?;
+        let output = verify(&[&format!("-config.file={}", path.display())])?;
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+        let expect = format!("{kind}: {} line 2: {block}.{key}: ${{NEVER_SET}} has no value", path.display());
+        ensure!(output.status.success() == is_valid && stderr.contains(&expect), "{stderr}");
+    }
+    Ok(())
+}
+
+#[test]
 fn keys_that_need_no_effect_are_listed() -> Result<()> {
     let folder = tempfile::tempdir().context("a folder")?;
     let path = folder.path().join("c.yaml");

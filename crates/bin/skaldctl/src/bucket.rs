@@ -15,7 +15,7 @@ use skald_runtime::{Clock, MonotonicClock};
 
 pub(crate) use object::Object;
 
-use crate::{cli::BucketArgs, error::Usage};
+use crate::{cli::BucketArgs, error::Usage, notes};
 
 /// Opens the bucket named by `args`, in the same way as the servers.
 ///
@@ -63,7 +63,10 @@ pub(crate) fn config(args: &BucketArgs) -> anyhow::Result<Config> {
     if args.expand_env {
         flags.push("-config.expand-env".to_owned());
     }
-    let mut config = Config::load(Program::Tool, flags).context("the configuration")?.config;
+    let loaded = Config::load(Program::Tool, flags).context("the configuration")?;
+    // The other warnings are about the servers, but a missing variable may name the bucket.
+    loaded.variable_warnings.iter().for_each(|warning| notes::print(&format!("warning: {warning}")));
+    let mut config = loaded.config;
     if let Some(folder) = &args.folder {
         config.storage_config.backend = Backend::Filesystem;
         config.storage_config.filesystem.directory.clone_from(folder);

@@ -1,18 +1,44 @@
 //! `-config.expand-env`: expansion of environment variables in the configuration file.
 //!
-//! The text is expanded before parsing, so a variable may hold a number or a list. An unset variable expands to
-//! nothing, as in Loki.
+//! The text is expanded before parsing, so a variable may hold a number or a list. A variable without a value expands to
+//! nothing, as in Loki, and [`missing`] reports it.
 
-use std::{cell::RefCell, collections::BTreeSet};
+pub(crate) mod missing;
+
+use std::{cell::RefCell, collections::BTreeSet, ops::Range};
 
 use yaml_serde::Value;
 
-use crate::{ConfigError, Problem, text::parse_yaml};
+use self::missing::{MARK, Missing, marked_settings};
+use crate::{ConfigError, Problem, Program, text::parse_yaml};
 
 /// Each variable that is suspected of a syntax error costs another parse of the file.
 const SUSPECTS_MAX: usize = 64;
 
-/// Expands and parses the `text` of `file`. Returns the expanded text too.
+/// One `${…}` in a text.
+#[derive(Clone)]
+struct Variable<'a> {
+    span: Range<usize>,
+    name: &'a str,
+    /// `None` if it is unset or empty.
+    value: Option<String>,
+    fallback: Fallback<'a>,
+}
+
+/// What a variable without a value stands for.
+#[derive(Clone, Copy)]
+enum Fallback<'a> {
+    /// `${NAME}`.
+    Nothing,
+    /// `${NAME:-default}` or `${NAME:default}`.
+    Default(&'a str),
+    /// `${NAME:=default}`, which also becomes the value in the rest of the text.
+    Assign(&'a str),
+    /// `${NAME:?message}`.
+    Error(&'a str),
+}
+
+/// Expands and parses the `text` of `file`. Returns the expanded text and the variables without a value too.
 ///
 /// # Errors
 /// If the result is no YAML. The error names the variable that is to blame, and never its value.
@@ -20,11 +46,10 @@ pub(crate) fn expand_and_parse(
     file: &str,
     text: &str,
     lookup: impl Fn(&str) -> Option<String>,
-) -> Result<(String, Value), ConfigError> {
-    let expanded = expand(text, &lookup)
-        .map_err(|line| ConfigError::one(format!("{file} line {line}"), "'${' is never closed"))?;
+) -> Result<(String, Value, Vec<Missing>), ConfigError> {
+    let (expanded, missing) = expand(file, text, &lookup)?;
     let mut error = match parse_yaml(file, &expanded) {
-        Ok(value) => return Ok((expanded, value)),
+        Ok(value) => return Ok((expanded, value, missing)),
         Err(error) => error,
     };
     if let Some(name) = breaking_variable(text, lookup) {
@@ -33,7 +58,25 @@ pub(crate) fn expand_and_parse(
         );
         error.problems = vec![Problem::new(error.problems.swap_remove(0).location, text)];
     }
+    // A value that is missing can break the syntax too.
+    let (errors, warnings) = missing::report(&missing, Program::Tool);
+    error.problems.extend(errors);
+    error.warnings.extend(warnings);
     Err(error)
+}
+
+/// Expands the variables in the `text` of `file`, for `skaldctl`. Returns warnings about those without a value too.
+///
+/// # Errors
+/// If a `${` is never closed, or a `${NAME:?message}` has no value.
+pub fn expand_env(
+    file: &str,
+    text: &str,
+    lookup: impl Fn(&str) -> Option<String>,
+) -> Result<(String, Vec<Problem>), ConfigError> {
+    let (expanded, missing) = expand(file, text, lookup)?;
+    let (problems, warnings) = missing::report(&missing, Program::Tool);
+    if problems.is_empty() { Ok((expanded, warnings)) } else { Err(ConfigError { problems, warnings }) }
 }
 
 /// Returns a variable whose value alone makes `text` invalid.
@@ -41,14 +84,14 @@ fn breaking_variable(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Opt
     let is_plain = |value: &str| value.chars().all(|c| c.is_alphanumeric() || "._/".contains(c));
     let suspects = RefCell::new(BTreeSet::new());
     let parses_with = |kept: Option<&str>| {
-        let expanded = expand(text, |name| match lookup(name)? {
+        let expanded = expand("", text, |name| match lookup(name)? {
             value if kept == Some(name) || is_plain(&value) => Some(value),
             _ => {
                 suspects.borrow_mut().insert(name.to_owned());
                 Some(name.to_owned())
             }
         });
-        expanded.is_ok_and(|text| parse_yaml("", &text).is_ok())
+        expanded.is_ok_and(|(text, _)| parse_yaml("", &text).is_ok())
     };
     if !parses_with(None) {
         return None;
@@ -56,61 +99,121 @@ fn breaking_variable(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Opt
     suspects.take().into_iter().take(SUSPECTS_MAX).find(|name| !parses_with(Some(name)))
 }
 
-/// Replaces `${NAME}` and `${NAME:-default}` (also `${NAME:default}`) in `text`. An empty variable also takes the
-/// default. `$` without a brace is kept, and so is `${1}`, which refers to a regex group in relabelling steps.
+/// Replaces the variables in `text`, and lists those that have neither a value nor a default.
+fn expand(
+    file: &str,
+    text: &str,
+    lookup: impl Fn(&str) -> Option<String>,
+) -> Result<(String, Vec<Missing>), ConfigError> {
+    let location = |at: usize| format!("{file} line {}", 1 + text[..at].matches('\n').count());
+    let mut variables = variables(text, lookup).map_err(|at| ConfigError::one(location(at), "'${' is never closed"))?;
+    let mut missing = Vec::new();
+    for index in 0..variables.len() {
+        let Variable { span, name, value, fallback } = variables[index].clone();
+        if value.is_some() || matches!(fallback, Fallback::Default(_) | Fallback::Assign("")) {
+            continue;
+        }
+        let settings = settings_of(text, &variables, index);
+        // It stands in a comment.
+        if settings.is_empty() {
+            continue;
+        }
+        if let Fallback::Assign(default) = fallback {
+            let later = variables[index + 1..].iter_mut().filter(|later| later.name == name);
+            later.for_each(|later| later.value = Some(default.to_owned()));
+        } else {
+            let message = if let Fallback::Error(message) = fallback { Some(message.to_owned()) } else { None };
+            missing.push(Missing { location: location(span.start), name: name.to_owned(), message, settings });
+        }
+    }
+    Ok((fill(text, &variables), missing))
+}
+
+/// Finds the variables in `text`. `$` without a brace is none, nor is `${1}`, which refers to a regex group in
+/// relabelling steps.
 ///
-/// `${name}` may refer to a group too. It is kept if two of these hold: a regex in the text has such a group, it stands
-/// in a `replacement`, and the variable is unset. A misspelt group thus reaches the check of its rule.
-///
-/// A variable that is a whole quoted string, as in `password: '${NAME}'`, may hold that quote.
+/// `${name}` may refer to a group too. It does if two of these hold: a regex in the text has such a group, it stands in
+/// a `replacement`, and the variable is unset. A misspelt group thus reaches the check of its rule.
 ///
 /// # Errors
-/// The line number of a `${` that is never closed.
-pub fn expand(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Result<String, usize> {
+/// The offset of a `${` that is never closed.
+fn variables(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Result<Vec<Variable<'_>>, usize> {
+    let mut found: Vec<Variable<'_>> = Vec::new();
+    let mut end = 0;
+    while let Some(start) = text[end..].find("${").map(|offset| end + offset) {
+        let (before, rest) = (&text[..start], &text[start + "${".len()..]);
+        let body = rest.split_once('}').map(|(body, _)| body);
+        // A comment must not swallow the settings up to the next brace.
+        let is_comment = before.rsplit('\n').next().is_some_and(|line| line.trim_start().starts_with('#'));
+        if is_comment && body.is_none_or(|body| body.contains('\n')) {
+            end = start + "${".len();
+            continue;
+        }
+        let body = body.ok_or(start)?;
+        end = start + "${}".len() + body.len();
+        let (name, fallback) = match body.split_once(':') {
+            None => (body, Fallback::Nothing),
+            Some((name, rest)) => match rest.split_at_checked(1) {
+                Some(("-", default)) => (name, Fallback::Default(default)),
+                Some(("=", default)) => (name, Fallback::Assign(default)),
+                Some(("?", message)) => (name, Fallback::Error(message)),
+                _ => (name, Fallback::Default(rest)),
+            },
+        };
+        let name = name.trim();
+        if name.contains('\n') {
+            return Err(start);
+        }
+        let value = lookup(name);
+        let is_assigned = found.iter().any(|other| other.name == name && matches!(other.fallback, Fallback::Assign(_)));
+        let signs = [has_group(text, name), is_in_replacement(before), value.is_none() && !is_assigned];
+        let is_group = matches!(fallback, Fallback::Nothing) && signs.into_iter().filter(|&holds| holds).count() >= 2;
+        if !is_group && name.parse::<u32>().is_err() {
+            found.push(Variable { span: start..end, name, value: value.filter(|value| !value.is_empty()), fallback });
+        }
+    }
+    Ok(found)
+}
+
+/// Returns the paths of the settings that the variable at `index` belongs to, as for [`Missing`].
+fn settings_of(text: &str, variables: &[Variable<'_>], index: usize) -> Vec<Vec<String>> {
+    let with_value = |value: String| {
+        let mut marked = variables.to_vec();
+        marked[index].value = Some(value);
+        marked_settings(&fill(text, &marked))
+    };
+    // On a line of its own, a variable may stand for keys.
+    with_value(MARK.to_owned()).or_else(|| with_value(format!("{MARK}:"))).unwrap_or_else(|| vec![Vec::new()])
+}
+
+/// Replaces the `variables`. One that is a whole quoted string, as in `password: '${NAME}'`, may hold that quote.
+fn fill(text: &str, variables: &[Variable<'_>]) -> String {
     // Only the parser can tell such quotes from those within a longer string, as in `'{app="${NAME}"}'`.
     let mark = |before: &str| format!("variable at {}", before.len());
-    let marked = replace(text, &lookup, |value, before, after| escaped(value, before, after).map(|_| mark(before)))?;
+    let marked = replace(text, variables, |value, before, after| escaped(value, before, after).map(|_| mark(before)));
     let (tree, mut strings) = (yaml_serde::from_str(&marked).unwrap_or(Value::Null), BTreeSet::new());
     collect_strings(&tree, &mut strings);
-    replace(text, &lookup, |value, before, after| {
+    replace(text, variables, |value, before, after| {
         escaped(value, before, after).filter(|_| strings.contains(&*mark(before)))
     })
 }
 
-/// Replaces the variables. `rewrite` gets each value with the text before and after its variable, and may return another.
-fn replace(
-    text: &str,
-    lookup: impl Fn(&str) -> Option<String>,
-    rewrite: impl Fn(&str, &str, &str) -> Option<String>,
-) -> Result<String, usize> {
+/// Replaces the `variables`. `rewrite` gets each value with the text before and after its variable, and may return another.
+fn replace(text: &str, variables: &[Variable<'_>], rewrite: impl Fn(&str, &str, &str) -> Option<String>) -> String {
     let mut out = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some(start) = rest.find("${") {
-        out.push_str(&rest[..start]);
-        let body = &rest[start + 2..];
-        let Some(end) = body.find('}') else {
-            return Err(1 + text[..text.len() - body.len()].matches('\n').count());
-        };
-        let (name, default) = match body[..end].split_once(':') {
-            Some((name, default)) => (name, default.strip_prefix('-').unwrap_or(default)),
-            None => (&body[..end], ""),
-        };
-        let value = lookup(name.trim());
-        let before = &text[..text.len() - body.len()];
-        let signs = [has_group(text, name), is_in_replacement(before), value.is_none()];
-        let is_group = name.len() == end && signs.into_iter().filter(|&holds| holds).count() >= 2;
-        match value.filter(|value| !value.is_empty()) {
-            _ if is_group || name.parse::<u32>().is_ok() => out.push_str(&rest[start..start + "${}".len() + end]),
-            Some(value) => {
-                let rewritten = rewrite(&value, &before[..before.len() - "${".len()], &body[end + 1..]);
-                out.push_str(&rewritten.unwrap_or(value));
+    let mut end = 0;
+    for Variable { span, value, fallback, .. } in variables {
+        out.push_str(&text[end..span.start]);
+        match (value, fallback) {
+            (Some(value), _) => {
+                out.push_str(rewrite(value, &text[..span.start], &text[span.end..]).as_ref().unwrap_or(value));
             }
-            None => out.push_str(default),
+            (None, Fallback::Default(default) | Fallback::Assign(default)) => out.push_str(default),
+            (None, Fallback::Nothing | Fallback::Error(_)) => {}
         }
-        rest = &body[end + 1..];
+        end = span.end;
     }
-    out.push_str(rest);
-    Ok(out)
+    out + &text[end..]
 }
 
 /// Returns `value` with escapes, if its variable stands between quotes and the value would break such a string. Any other
@@ -154,7 +257,7 @@ mod tests {
     /// Parses `text` with `value` as `$V`. `$LIST` is a list.
     fn parsed(text: &str, value: &str) -> Result<Value, String> {
         let lookup = |name: &str| Some(if name == "V" { value } else { "[1, 2]" }.to_owned());
-        expand_and_parse("c.yaml", text, lookup).map(|(_, value)| value).map_err(|error| error.to_string())
+        expand_and_parse("c.yaml", text, lookup).map(|(_, value, _)| value).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -223,6 +326,15 @@ mod tests {
             ("a: ${NONE:-http://x:1}", Ok("a: http://x:1")),
             ("a: ${EMPTY:-x}", Ok("a: x")),
             ("a: ${HOST:-x}${HOST}", Ok("a: dbdb")),
+            ("a: ${NONE:-x}${NONE}", Ok("a: x")),
+            ("a: ${HOST:?x} ${HOST:=x} ${HOST}", Ok("a: db db db")),
+            ("a: ${NONE}1${NONE:=x}2${NONE}${NONE:-y}${NONE:=z}${NONE:?m}", Ok("a: 1x2xxxx")),
+            ("a: ${EMPTY:=x}\nreplacement: ${EMPTY}", Ok("a: x\nreplacement: x")),
+            ("a: ${NONE:=x}\nreplacement: ${NONE}", Ok("a: x\nreplacement: x")),
+            ("a: 1 # ${NONE:=x}\nb: ${NONE:-y}", Ok("a: 1 # x\nb: y")),
+            ("a: ${NONE:é}", Ok("a: é")),
+            ("# ${\na: {b: ${HOST}}\n# ${", Ok("# ${\na: {b: db}\n# ${")),
+            ("a: ${HOST\nb: {c: 1}", Err(1)),
             ("a: $HOST $1", Ok("a: $HOST $1")),
             ("a: ${HOST}-${1}_${12}", Ok("a: db-${1}_${12}")),
             (
@@ -235,7 +347,9 @@ mod tests {
             ("a: 1\nb: ${HOST", Err(2)),
         ];
         for (text, expect) in cases {
-            assert_eq!(expand(text, lookup), expect.map(str::to_owned), "{text}");
+            let found = expand("c.yaml", text, lookup).map(|(text, _)| text).map_err(|error| error.to_string());
+            let unclosed = |line| format!("CONFIG ERROR: c.yaml line {line}: '${{' is never closed");
+            assert_eq!(found, expect.map(str::to_owned).map_err(unclosed), "{text}");
         }
     }
 }

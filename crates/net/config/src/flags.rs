@@ -28,7 +28,7 @@ pub const HELP: &str = "\
 Usage: skald [flags]
 
   -config.file <path>       YAML file to read; of several, separated by commas, the first that exists
-  -config.expand-env        replace ${VAR} and ${VAR:-default} in the file
+  -config.expand-env        replace ${VAR}, ${VAR:-default} and the like in the file
   -target <roles>           roles of this process, separated by commas, or a group: read, write, backend, all (default)
   -verify-config            check the configuration and exit with 0 or 1
   -print-config-stderr      print the effective configuration before starting

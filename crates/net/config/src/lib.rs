@@ -44,7 +44,7 @@ mod validate;
 
 pub use blocks::*;
 pub use effective::{as_yaml, diff_yaml};
-pub use env::expand as expand_env;
+pub use env::expand_env;
 pub use error::{ConfigError, Problem};
 pub use flags::{Command, HELP};
 pub use handle::LimitsHandle;

@@ -36,6 +36,8 @@ pub struct Loaded {
     pub command: Command,
     /// Warnings to log once each, such as Loki keys that another setting replaces.
     pub warnings: Vec<Problem>,
+    /// Those of the warnings that are about variables without a value.
+    pub variable_warnings: Vec<Problem>,
     /// Loki keys that are safely ignored. Log only their count.
     pub harmless: Vec<Problem>,
     /// The file that was read. `None` means that the defaults for running without a file apply.
@@ -100,6 +102,7 @@ impl Config {
                 config: base,
                 command,
                 warnings,
+                variable_warnings: Vec::new(),
                 harmless,
                 file: None,
                 file_traits: FileTraits::default(),
@@ -113,12 +116,14 @@ impl Config {
         base.storage_config.backend = Backend::Auto;
         let mut tree = schema::of(&base);
         let mut inputs = Inputs::default();
+        let mut variable_warnings = Vec::new();
         if let Some((path, text)) = &file {
             let name = path.display().to_string();
-            let (text, value) = match flags.expand_env {
+            let (text, value, missing) = match flags.expand_env {
                 true => env::expand_and_parse(&name, text, &lookup)?,
-                false => (text.clone(), parse_yaml(&name, text)?),
+                false => (text.clone(), parse_yaml(&name, text)?, Vec::new()),
             };
+            (inputs.problems, variable_warnings) = env::missing::report(&missing, program);
             inputs.store = StoreChoice::of(&value);
             if let Some(backend) = inputs.store.backend() {
                 base.storage_config.backend = backend;
@@ -138,14 +143,25 @@ impl Config {
         if inputs.sets("limits_config.reject_old_samples_max_age") {
             schema::set(&mut tree, &["limits_config", "reject_old_samples"].map(str::to_owned), true.into());
         }
-        let (config, Findings { problems, warnings, harmless }) = inputs.resolve(&tree, program);
+        let (config, Findings { problems, mut warnings, harmless }) = inputs.resolve(&tree, program);
+        warnings.splice(0..0, variable_warnings.iter().cloned());
         match config {
             Some(mut config) if problems.is_empty() => {
                 if binds_instants {
                     config.limits_config.max_instant_query_series = config.limits_config.max_query_series;
                 }
                 let file = file.map(|(path, _)| path);
-                Ok(Loaded { config, command, warnings, harmless, file, file_traits, print_config, health_url: None })
+                Ok(Loaded {
+                    config,
+                    command,
+                    warnings,
+                    variable_warnings,
+                    harmless,
+                    file,
+                    file_traits,
+                    print_config,
+                    health_url: None,
+                })
             }
             _ => Err(ConfigError { problems, warnings }),
         }

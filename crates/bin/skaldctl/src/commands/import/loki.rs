@@ -6,20 +6,21 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{Context, ensure};
 use skald_config::{Config, Program, S3BucketLookup, expand_env};
 use skald_import::{Bucket, Location, Source};
 use skald_limits::LimitsTable;
 use skald_loki_bucket::{IndexKind, LokiConfig, StoreSettings};
 
-use crate::{bucket, cli::ImportLokiArgs};
+use crate::{bucket, cli::ImportLokiArgs, notes};
 
 /// Reads Loki's configuration and opens its stores. Makes no request.
 pub(super) fn source(args: &ImportLokiArgs) -> anyhow::Result<Source> {
     let mut text = fs::read_to_string(&args.config)?;
     if args.expand_env {
-        text = expand_env(&text, |name| env::var(name).ok())
-            .map_err(|line| anyhow!("line {line}: '${{' is never closed"))?;
+        let (expanded, warnings) = expand_env(&args.config.display().to_string(), &text, |name| env::var(name).ok())?;
+        warnings.iter().for_each(|warning| notes::print(&format!("warning: {warning}")));
+        text = expanded;
     }
     let config = LokiConfig::parse(&text)?;
     let mut stores: HashMap<String, Location> = HashMap::new();
