@@ -12,8 +12,17 @@ alloy:
       discovery.relabel "pods" {
         targets = discovery.kubernetes.pods.targets
         rule {
-          action = "labelmap"
-          regex  = "__meta_kubernetes_(namespace|pod_name|pod_container_name)"
+          source_labels = ["__meta_kubernetes_namespace"]
+          target_label  = "namespace"
+        }
+        rule {
+          source_labels = ["__meta_kubernetes_pod_name"]
+          target_label  = "pod"
+        }
+        // Skald takes `service_name` from this label. Without it, all pods would share Alloy's own `job`.
+        rule {
+          source_labels = ["__meta_kubernetes_pod_container_name"]
+          target_label  = "container"
         }
       }
       loki.source.kubernetes "pods" {

@@ -1,5 +1,8 @@
 # Values for the chart grafana-community/grafana. See docs/minikube.md.
 adminPassword: admin
+grafana.ini:
+  # Grafana would replace its Loki plugin at each start, and lose the data source if its root file system is read-only.
+  plugins: {preinstall_auto_update: false}
 datasources:
   skald.yaml:
     apiVersion: 1

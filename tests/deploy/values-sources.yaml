@@ -23,6 +23,7 @@ syslog:
   serviceType: LoadBalancer
   ports: {"1514": 514}
   loadBalancerSourceRanges: [192.0.2.0/24]
+allowWithoutLogin: true
 ingress:
   enabled: true
   annotations:

@@ -22,6 +22,9 @@ storage:
 # disk of 20 GiB. If you enlarge the cache, raise their ephemeral-storage requests below.
 cache: {memorySize: 1GB, diskSize: 4GB, redisEndpoint: ""}
 
+# The gRPC and gossip ports have no users, so only this release's pods may reach them.
+networkPolicy: {enabled: true}
+
 # kube-prometheus-stack ignores ServiceMonitors and PrometheusRules unless this label has the name of its Helm release.
 monitoring:
   serviceMonitor: {enabled: true, labels: &prometheus {release: kube-prometheus-stack}}

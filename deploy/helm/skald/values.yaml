@@ -11,6 +11,11 @@ commonLabels: {}
 # -- Additional objects, as a list or a map. Each is an object or its YAML text, and is rendered as a Helm template.
 extraObjects: null
 
+global:
+  # -- Registry of a mirror. It replaces the registry of every image of the chart, including `image.registry`. Other keys
+  # under `global` are ignored, because a parent chart hands its own down.
+  imageRegistry: ""
+
 image:
   # -- Image registry, such as `registry.example.com/observability`. If empty, the node's default is used.
   registry: ""
@@ -39,7 +44,8 @@ ruleConfigMaps: {}
 # -- CronJobs that run `skaldctl` on the bucket, as `{NAME: {args, schedule}}`. Without a schedule, one is suspended. A
 # job has the compactors' settings, without their `extraArgs` and additional containers. It can add `extraEnv`,
 # `extraEnvFrom`, `extraVolumes`, `extraVolumeMounts` and `initContainers`, and override `resources`, `podLabels`,
-# `podAnnotations`, `nodeSelector` and `tolerations`. See `docs/backup-and-repair.md`.
+# `podAnnotations`, `nodeSelector` and `tolerations`. A job with a schedule is stopped after a week, or after its
+# `activeDeadlineSeconds`, where `0` means never. See `docs/backup-and-repair.md`.
 jobs: {}
 # -- Number of ingesters that receive each line: 1, 3 or 5. Always 1 in mode `single`.
 replicationFactor: 3
@@ -49,10 +55,13 @@ trafficDistribution: PreferClose
 # -- Enables multi-tenancy: requests name their tenant in the header `X-Scope-OrgID`. If false, all requests belong to
 # the tenant `fake`. For authentication, see `closed.enabled` and `gateway.basicAuthSecret`.
 authEnabled: true
+# -- Allows an Ingress, a route, or a gateway Service of type `NodePort` or `LoadBalancer` without a login. Whoever
+# reaches it can read and delete all lines, so set this only if a proxy or the network keeps strangers out.
+allowWithoutLogin: false
 
 closed:
   # -- Enables TLS on the HTTP and gRPC ports, gossip encryption and user authentication. Such a cluster is called
-  # *closed*. See `docs/security.md`.
+  # *closed*. Users in `config.auth` need it too. See `docs/security.md`.
   enabled: false
   # -- Secret with `users.yaml`, `gossip.keys`, `metrics.token` (for the ServiceMonitor) and `test.token`
   # (for `helm test`). `deploy/secrets.sh` creates all four.
@@ -136,8 +145,9 @@ openshift:
   # `null`, the chart detects OpenShift from the cluster, which `helm template` cannot do.
   enabled: null
 
-# -- Defaults for every component, which its own block below can override. Lists are replaced, not merged. Only node
-# placement also applies to nginx, MinIO, Redis and `helm test`.
+# -- Defaults for every component, which its own block below can override. Its `extraEnv`, `extraEnvFrom`,
+# `extraVolumes` and `extraVolumeMounts` are added to these, and replace only entries with the same name, source or mount
+# path. Other lists are replaced as a whole. Only node placement also applies to nginx, MinIO, Redis and `helm test`.
 defaults:
   replicas: 2
   # -- Flags appended to the chart's own, such as `-server.log_level=debug`.
@@ -306,7 +316,7 @@ gateway:
   # -- Port for OTLP over gRPC, or `0` for none. With `closed.enabled`, the gateway serves TLS on port 4443, and serves
   # this port only during `closed.transition`.
   otlpPort: 4317
-  # -- Type of the gateway's Service.
+  # -- Type of the gateway's Service. `NodePort` and `LoadBalancer` need a login, or `allowWithoutLogin`.
   serviceType: ClusterIP
   # -- Annotations and labels of that Service, for example to keep its load balancer internal.
   service: {annotations: {}, labels: {}}
@@ -332,7 +342,7 @@ gateway:
 
 ingress:
   # -- Creates an Ingress that routes each path directly to its component's Service. With `gateway.basicAuthSecret`, it
-  # routes to the gateway instead, which authenticates users.
+  # routes to the gateway instead, which authenticates users. It needs a login, or `allowWithoutLogin`.
   enabled: false
   className: ""
   # -- Annotations of the Ingress. For ingress-nginx, set `nginx.ingress.kubernetes.io/proxy-body-size: 100m`, or it
@@ -348,7 +358,8 @@ ingress:
     annotations: {}
 
 route:
-  # -- Adds an HTTPRoute of the Gateway API (1.2 or later), with the same paths and backends as the Ingress.
+  # -- Adds an HTTPRoute of the Gateway API (1.2 or later), with the same paths and backends as the Ingress. It needs a
+  # login, or `allowWithoutLogin`.
   enabled: false
   # -- The Gateways to attach to, as entries `{name, namespace, sectionName}`.
   parentRefs: []
@@ -388,7 +399,8 @@ monitoring:
   # selects: for kube-prometheus-stack, `release` with the name of that Helm release.
   serviceMonitor: {enabled: false, interval: 15s, labels: {}}
   # -- PrometheusRule with the alerts of `files/rules.yaml`. It needs `labels`, as `serviceMonitor` does. If
-  # `serviceMonitor` is enabled, each component also gets an alert that fires when it is down.
+  # `serviceMonitor` is enabled, each component also gets an alert that fires when it is down. Jobs with a schedule get
+  # one that needs kube-state-metrics.
   rules: {enabled: false, labels: {}}
   # -- The overview dashboard as a ConfigMap that Grafana's sidecar picks up.
   dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}

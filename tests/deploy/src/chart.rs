@@ -45,7 +45,7 @@ pub const CASES: [Case; 22] = [
         "single, on S3, without a gateway",
         &[
             "--set",
-            "mode=single,gateway.enabled=false,ingress.enabled=true,monitoring.rules.enabled=true",
+            "mode=single,gateway.enabled=false,ingress.enabled=true,allowWithoutLogin=true,monitoring.rules.enabled=true",
             "--set",
             "storage.s3.accessKeyId=id,storage.s3.secretAccessKey=secret,storage.s3.endpoint=http://ceph:7480",
         ],
@@ -71,6 +71,8 @@ pub const CASES: [Case; 22] = [
             r#"overrides={"team-a":{"ingestion_rate_mb":20}}"#,
             "--set-json",
             r#"rules={"Team_A":{"a.yaml":"groups: []"}},jobs.verify.args=["bucket","verify"],commonLabels={"team":"a"}"#,
+            "--set-json",
+            r#"jobs.nightly={"args":["bucket","verify"],"schedule":"@daily"}"#,
             "--set-json",
             r#"components.querier.autoscaling.behavior={"enabled":true,"scaleDown":{"stabilizationWindowSeconds":600}}"#,
             "--set-json",

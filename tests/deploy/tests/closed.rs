@@ -37,7 +37,7 @@ pub(crate) fn with_secrets(config: &str, folder: &Path) -> String {
 fn each_step_of_the_transition_fits_the_one_before() -> Result<()> {
     for (step, scheme, is_strict) in [("accept", "http", false), ("send", "https", false), ("none", "https", true)] {
         let more = format!("closed.transition={step},monitoring.serviceMonitor.enabled=true,ingress.enabled=true");
-        let all = render(&["--set", CLOSED, "--set", &more])?;
+        let all = render(&["--set", CLOSED, "--set", &more, "--set", "allowWithoutLogin=true"])?;
         let config: Value = yaml_serde::from_str(find(&all, "ConfigMap", "skald")?.text("/data/config.yaml"))?;
         let nginx = find(&all, "ConfigMap", "skald-gateway")?.text("/data/nginx.conf");
         let endpoint = &find(&all, "ServiceMonitor", "skald")?.0["spec"]["endpoints"][0];

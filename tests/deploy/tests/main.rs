@@ -12,6 +12,8 @@
 //! - `running`: a running cluster exposes the metrics of rules and dashboard, and responds to probes.
 //! - `gateway`: the chart's nginx in front of that cluster.
 //! - `closed`: chart and Compose file with TLS and a login.
+//! - `login`: the chart publishes nothing without a login.
+//! - `minikube`: the values that the guide gives to other projects' charts.
 //! - `sources`: Services, Ingress and network policies for OTLP over gRPC, syslog and Kafka.
 //! - `sizes`: the limits, zones and resource requests of the production sizes.
 //! - `store`: the shared volume, and the S3 servers that replace it.
@@ -24,6 +26,8 @@ mod consistency;
 mod documents;
 mod gateway;
 mod images;
+mod login;
+mod minikube;
 mod monitoring;
 mod packages;
 mod platform;

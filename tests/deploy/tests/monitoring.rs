@@ -163,11 +163,10 @@ fn alerts_say_what_to_do() -> Result<()> {
 
 #[test]
 fn every_alert_links_to_a_runbook_and_every_runbook_has_an_alert() -> Result<()> {
-    let rendered = render(&["-f", PRODUCTION])?;
-    let of_components =
-        serde_json::from_value(find(&rendered, "PrometheusRule", "skald-components")?.0["spec"].clone())?;
+    let rendered = render(&["-f", PRODUCTION, "--set", "jobs.a.args={ready},jobs.a.schedule=@daily"])?;
+    let of_template = |name| anyhow::Ok(Rules::deserialize(&find(&rendered, "PrometheusRule", name)?.0["spec"])?);
     let of_compose = yaml_serde::from_str(&read("deploy/docker/cluster/rules.yaml")?)?;
-    let all: [Rules; 3] = [rules()?, of_components, of_compose];
+    let all: [Rules; 4] = [rules()?, of_template("skald-components")?, of_template("skald-jobs")?, of_compose];
     let mut alerts = BTreeSet::new();
     for rule in all.into_iter().flat_map(|rules| rules.groups).flat_map(|group| group.rules) {
         let link = format!("docs/runbooks.md#{}", rule.alert.to_lowercase());
@@ -302,9 +301,42 @@ fn an_alert_fires_for_each_component_that_is_down() -> Result<()> {
         {"expr": expr, "eval_time": "10m", "exp_samples": [firing("compactor"), firing("ruler")]},
     ]);
     let test = json!({"interval": "1m", "input_series": series, "promql_expr_test": checks});
+    test_rules(find(&all, "PrometheusRule", "skald-components")?, &test)
+}
+
+/// Each job was last started at second 2000. kube-state-metrics is down for ten minutes in the sixth hour.
+#[test]
+fn an_alert_fires_for_each_scheduled_job_that_does_not_succeed() -> Result<()> {
+    let (mut jobs, mut series) = (json!({}), Vec::new());
+    for (job, schedule, successes) in [
+        ("fine", "@daily", "3000x160"),
+        ("slow", "@daily", "1000x120 3000x40"),
+        ("stuck", "@daily", "1000x160"),
+        ("never", "@daily", "_x160"),
+        ("manual", "", "1000x160"),
+    ] {
+        jobs[job] = json!({"args": ["ready"], "schedule": schedule});
+        for (metric, values) in [("schedule", "2000x65 stale _ 2000x92"), ("successful", successes)] {
+            let name = format!(r#"kube_cronjob_status_last_{metric}_time{{namespace="logs",cronjob="skald-{job}"}}"#);
+            series.push(json!({"series": name, "values": values}));
+        }
+    }
+    let all = render(&["-f", PRODUCTION, "--set-json", &format!("jobs={jobs}")])?;
+    let firing = |job| json!({"labels": format!(r#"{{cronjob="skald-{job}"}}"#), "value": 1});
+    let expr = r#"sum by (cronjob) (ALERTS{alertname="SkaldJobOverdue", alertstate="firing"})"#;
+    let checks = json!([
+        {"expr": expr, "eval_time": "11h", "exp_samples": []},
+        {"expr": expr, "eval_time": "13h", "exp_samples": [firing("stuck"), firing("never")]},
+    ]);
+    let test = json!({"interval": "5m", "input_series": series, "promql_expr_test": checks});
+    test_rules(find(&all, "PrometheusRule", "skald-jobs")?, &test)
+}
+
+/// Runs a `test` of promtool on a PrometheusRule.
+fn test_rules(rules: &Object, test: &Value) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let write = |name: &str, content: &Value| std::fs::write(folder.path().join(name), content.to_string());
-    write("rules.yaml", &find(&all, "PrometheusRule", "skald-components")?.0["spec"])?;
+    write("rules.yaml", &rules.0["spec"])?;
     write("test.yaml", &json!({"rule_files": ["rules.yaml"], "tests": [test]}))?;
     let mut promtool = Command::new("promtool");
     promtool.args(["test", "rules", "test.yaml"]).current_dir(folder.path());

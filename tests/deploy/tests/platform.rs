@@ -1,6 +1,11 @@
 //! The values with which a platform extends the chart: containers, labels, objects, rules, autoscalers and jobs.
 
-use std::{collections::BTreeMap, fs, os::unix::fs::symlink, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    os::unix::fs::symlink,
+    path::Path,
+};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
@@ -25,7 +30,7 @@ fn render_with(values: &str, arguments: &[&str]) -> Result<Vec<Object>> {
 }
 
 /// The first YAML block below a heading of the manual.
-fn example(page: &str, heading: &str) -> Result<String> {
+pub(crate) fn example(page: &str, heading: &str) -> Result<String> {
     let text = read(page)?;
     let block = text.split_once(&format!("# {heading}\n")).and_then(|(_, rest)| rest.split("```yaml\n").nth(1));
     Ok(block.and_then(|block| block.split_once("```")).context(heading.to_owned())?.0.to_owned())
@@ -77,13 +82,84 @@ fn containers_and_variables_reach_only_their_pods() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn variables_and_volumes_are_joined_with_the_defaults() -> Result<()> {
+    let secret = |name: &str| json!({"secretRef": {"name": name}});
+    let defaults = json!({
+        "extraEnv": [{"name": "A", "value": "common"}, {"name": "B", "value": "common"}],
+        "extraEnvFrom": [secret("a"), secret("b"), {"configMapRef": {"name": "b"}}, {"prefix": "P", "secretRef": {"name": "b"}}],
+        "extraVolumes": [{"name": "a", "emptyDir": {}}, {"name": "b", "emptyDir": {}}],
+        "extraVolumeMounts": [{"name": "a", "mountPath": "/a"}, {"name": "b", "mountPath": "/b/"}],
+        "tolerations": [{"key": "common"}],
+    });
+    // In each list, the first entry replaces the second of the defaults.
+    let own = json!({
+        "extraEnv": [{"name": "B", "value": "own"}, {"name": "C", "value": "own"}],
+        "extraEnvFrom": [{"secretRef": {"name": "b", "optional": true}}, secret("c")],
+        "extraVolumes": [{"name": "b", "secret": {}}, {"name": "c", "secret": {}}],
+        "extraVolumeMounts": [{"name": "c", "mountPath": "/b"}, {"name": "a", "mountPath": "/c"}],
+        "tolerations": [{"key": "own"}],
+    });
+    let others = [("size=s", "sizes.s.ruler", "skald-ruler"), ("jobs.a.args={ready}", "jobs.a", "skald-a")];
+    for (set, key, name) in MODES.into_iter().chain(others) {
+        let mut values = key.rsplit('.').fold(own.clone(), |inner, key| json!({key: inner}));
+        values["defaults"] = defaults.clone();
+        let pod = pod(&render_with(&values.to_string(), &["--set", set])?, name)?;
+        for (list, pointer) in [
+            ("extraEnv", "/spec/containers/0/env"),
+            ("extraEnvFrom", "/spec/containers/0/envFrom"),
+            ("extraVolumes", "/spec/volumes"),
+            ("extraVolumeMounts", "/spec/containers/0/volumeMounts"),
+        ] {
+            let mut expected = defaults[list].as_array().context(list)?.clone();
+            let replaced = expected.remove(1);
+            expected.extend_from_slice(own[list].as_array().context(list)?);
+            let found = pod.list(pointer);
+            ensure!(found.ends_with(&expected) && !found.contains(&replaced), "{key}: {list} are {found:?}");
+        }
+        ensure!(pod.0["spec"]["tolerations"] == own["tolerations"], "{key}: other lists are joined too");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_global_registry_replaces_that_of_every_image() -> Result<()> {
+    let values = "{collector: {enabled: true}, minio: {enabled: true, image: 'minio:1'}, jobs: {a: {args: [ready]}},
+        redis: {enabled: true, image: 'localhost:5000/a/redis:2'}, gateway: {image: 'nginxinc/nginx:1.3'},
+        global: {imageRegistry: 'mirror.example/all/', ofTheParent: {a: 1}}}";
+    let tags = "image.tag=v4,collector.image=docker.io/otel/collector:5,test.image=localhost/curl:6";
+    let expected = ["a/redis:2", "curl:6", "minio:1", "nginxinc/nginx:1.3", "otel/collector:5", "skald:v4"];
+    for own in ["", "image.registry=own.example/logs", "image.repository=own.example/skald"] {
+        let all = render_with(values, &["--set", tags, "--set", own])?;
+        let images = all.iter().flat_map(Object::containers).filter_map(|container| container["image"].as_str());
+        let found = BTreeSet::from_iter(images.map(|image| image.strip_prefix("mirror.example/all/")));
+        ensure!(found == expected.map(Some).into(), "{own}: {found:?}");
+    }
+    Ok(())
+}
+
+/// A value such as `a #b` or `0123` is a string only between quotes. With a default, a variable may hold a number.
+#[test]
+fn variables_without_a_default_are_quoted() -> Result<()> {
+    let values = "config: {a: '${A}', b: '${B:-}', c: '${C:?set it}', d: '${D:-5}'}";
+    let all = render_with(values, &["--set", "existingSecret=mine,cache.redisEndpoint=redis:6379"])?;
+    let text = find(&all, "ConfigMap", "skald")?.text("/data/config.yaml");
+    let optional = ["S3_ACCESS_KEY", "S3_SECRET_KEY", "REDIS_PASSWORD"].map(|name| format!(": '${{{name}:-}}'"));
+    for part in
+        ["a: '${A}'", "b: '${B:-}'", "c: '${C:?set it}'", "d: ${D:-5}"].map(str::to_owned).iter().chain(&optional)
+    {
+        ensure!(text.contains(part), "no {part} in {text}");
+    }
+    Ok(())
+}
+
 /// Kubernetes refuses an upgrade that changes a selector or a claim template.
 #[test]
 fn common_labels_are_everywhere_but_in_selectors_and_claims() -> Result<()> {
     let values =
         "{collector: {enabled: true}, minio: {enabled: true}, redis: {enabled: true}, ingress: {enabled: true},
         networkPolicy: {enabled: true}, jobs: {verify: {args: [bucket, verify]}}, rules: {a: {f: {groups: []}}},
-        extraObjects: [{kind: Secret, metadata: {name: own}}]}";
+        extraObjects: [{kind: Secret, metadata: {name: own}}], allowWithoutLogin: true}";
     let production = ["-f", "deploy/helm/skald/values-production-s3.yaml"];
     // The chart also sets all keys but the first.
     let labels =
@@ -230,7 +306,19 @@ fn keda_alone_owns_the_replicas() -> Result<()> {
         ensure!(target.0.pointer("/spec/replicas").is_none(), "{size}: an upgrade resets the replicas");
         ensure!(find(&all, "HorizontalPodAutoscaler", target.name()).is_err(), "{size}: two autoscalers");
         find(&all, "PodDisruptionBudget", "skald-querier")?;
+        for scaler in all.iter().filter(|object| object.kind() == "ScaledObject") {
+            find(&all, "Deployment", scaler.text("/spec/scaleTargetRef/name")).context(size)?;
+        }
     }
+    Ok(())
+}
+
+/// In the upgrade that adds a ScaledObject, KEDA's webhook still sees the chart's autoscaler.
+#[test]
+fn keda_may_take_over_from_the_charts_autoscalers() -> Result<()> {
+    let all = render(&["-f", "deploy/helm/skald/values-production-s3.yaml", "--set", "size=medium"])?;
+    let annotations = find(&all, "HorizontalPodAutoscaler", "skald-querier-zone-a")?.labels("/metadata/annotations");
+    ensure!(annotations.get("validations.keda.sh/hpa-ownership").is_some_and(|it| it == "false"), "{annotations:?}");
     Ok(())
 }
 
@@ -296,6 +384,21 @@ fn jobs_have_their_arguments_and_schedule() -> Result<()> {
         ensure!(is_right && container["command"] == json!(["/usr/bin/skaldctl"]), "{container}");
         let found = (job.0["spec"]["suspend"] == false).then(|| job.text("/spec/schedule"));
         ensure!(found == schedule, "{name}: {found:?}");
+    }
+    Ok(())
+}
+
+#[test]
+fn neither_a_hanging_run_nor_an_eviction_ends_a_schedule() -> Result<()> {
+    let values = "jobs: {manual: {args: [ready]}, daily: {args: [ready], schedule: '@daily'},
+        long: {args: [ready], schedule: '@daily', activeDeadlineSeconds: 2592000},
+        endless: {args: [ready], schedule: '@daily', activeDeadlineSeconds: 0}}";
+    let all = render_with(values, &[])?;
+    let evicted = json!([{"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}]);
+    for (name, days) in [("manual", None), ("daily", Some(7)), ("long", Some(30)), ("endless", None)] {
+        let spec = &find(&all, "CronJob", &format!("skald-{name}"))?.0["spec"]["jobTemplate"]["spec"];
+        ensure!(spec["activeDeadlineSeconds"] == json!(days.map(|days| days * 86_400)), "{name}: {spec}");
+        ensure!(spec["backoffLimit"] == 0 && spec["podFailurePolicy"]["rules"] == evicted, "{name}: {spec}");
     }
     Ok(())
 }

@@ -54,7 +54,7 @@ fn every_case_passes_lint() -> Result<()> {
 fn wrong_values_are_refused_with_a_reason() -> Result<()> {
     for (set, reason) in [
         ("mode=cluster", "mode"),
-        ("route.enabled=true", "needs route.parentRefs"),
+        ("route.enabled=true,allowWithoutLogin=true", "needs route.parentRefs"),
         ("components.querier.replicass=3", "replicass"),
         ("replicationFactor=2", "replicationFactor"),
         ("storage.backend=filesystem", "needs mode single"),

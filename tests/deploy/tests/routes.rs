@@ -40,7 +40,7 @@ fn of_routes(all: &[Object]) -> Backends {
 
 #[test]
 fn routes_have_the_paths_and_backends_of_the_ingresses() -> Result<()> {
-    let ingresses = "ingress.enabled=true,ingress.otlp.enabled=true";
+    let ingresses = "ingress.enabled=true,ingress.otlp.enabled=true,allowWithoutLogin=true";
     let routes = "route.enabled=true,route.parentRefs[0].name=edge,route.otlpHostnames={otlp.example}";
     for values in ["", "gateway.basicAuthSecret=users", "mode=single,config.server.otlp_listen_port=5317"] {
         let all = render(&["--set", ingresses, "--set", routes, "--set", values])?;
@@ -62,7 +62,7 @@ fn alerts_link_to_the_public_host() -> Result<()> {
         ),
         ("ingress.enabled=true,config.ruler.external_url=http://grafana", None),
     ] {
-        let all = render(&["--set", values])?;
+        let all = render(&["--set", values, "--set", "allowWithoutLogin=true"])?;
         let arguments = all.iter().flat_map(|object| object.list("/spec/template/spec/containers/0/args"));
         let urls: Vec<_> = arguments.filter_map(|it| it.as_str()?.strip_prefix("-ruler.search_page_url=")).collect();
         ensure!(urls == expect.as_slice(), "{values}: {urls:?}");
@@ -73,7 +73,7 @@ fn alerts_link_to_the_public_host() -> Result<()> {
 /// Some versions of ingress-nginx refuse an Ingress with a dot in an `Exact` or `Prefix` path.
 #[test]
 fn paths_with_a_dot_are_left_to_the_controller() -> Result<()> {
-    let all = render(&["--set", "ingress.enabled=true,components.compactor.paths={/v1.0/}"])?;
+    let all = render(&["--set", "ingress.enabled=true,allowWithoutLogin=true,components.compactor.paths={/v1.0/}"])?;
     let paths = find(&all, "Ingress", "skald")?.list("/spec/rules/0/http/paths");
     for (path, expected) in [
         ("/", "Exact"),

@@ -25,7 +25,7 @@ fn the_syslog_service_has_only_the_listeners() -> Result<()> {
 fn objects_of_unused_sources_are_absent() -> Result<()> {
     let names = ["skald-kafka", "skald-syslog", "skald-otlp"];
     for (arguments, expect) in [(&[][..], false), (&["-f", SOURCES], true)] {
-        let all = render(&[arguments, &["--set", "ingress.enabled=true"]].concat())?;
+        let all = render(&[arguments, &["--set", "ingress.enabled=true,allowWithoutLogin=true"]].concat())?;
         for name in names {
             ensure!(all.iter().any(|object| object.name() == name) == expect, "{name} with {arguments:?}");
         }
@@ -68,6 +68,21 @@ fn admitted<'a>(all: &'a [Object], workload: &Object, port: &Value) -> Vec<&'a V
         .filter(|rule| rule["ports"].as_array().is_none_or(|ports| ports.iter().any(names)))
         .map(|rule| &rule["from"])
         .collect()
+}
+
+#[test]
+fn the_production_values_close_the_internal_ports() -> Result<()> {
+    let all = render(&["-f", "deploy/helm/skald/values-production-s3.yaml"])?;
+    let labels = json!({"app.kubernetes.io/name": "skald", "app.kubernetes.io/instance": "skald"});
+    let release = json!([{"podSelector": {"matchLabels": labels}}]);
+    for workload in all.iter().filter(|object| object.is_workload()) {
+        for port in workload.containers()[0]["ports"].as_array().context("no ports")? {
+            let is_internal = port["name"] == "grpc" || port["name"] == "gossip";
+            let expect = if is_internal { vec![&release] } else { vec![&release, &Value::Null] };
+            ensure!(admitted(&all, workload, port) == expect, "{} {port}", workload.name());
+        }
+    }
+    Ok(())
 }
 
 #[test]

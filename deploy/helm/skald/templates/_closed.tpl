@@ -14,7 +14,7 @@ plaintext and require authentication.
 {{- if and $c.tlsSecret $c.issuerRef }}{{ fail "closed.tlsSecret and closed.issuerRef exclude each other" }}{{ end -}}
 {{- if not (or $c.tlsSecret $c.issuerRef) }}{{ fail "closed.enabled needs closed.tlsSecret or closed.issuerRef" }}{{ end -}}
 {{- end -}}
-{{- if and $strict .Values.gateway.enabled .Values.gateway.basicAuthSecret -}}
+{{- if and $strict (include "skald.gatewayHasLogin" .) -}}
 {{- fail "gateway.basicAuthSecret cannot be combined with closed.enabled: move its users to users.yaml in closed.secret" -}}
 {{- end -}}
 enabled: {{ not (empty $c.enabled) }}

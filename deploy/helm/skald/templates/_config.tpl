@@ -16,7 +16,7 @@ variables that each process expands from its environment (-config.expand-env), s
 {{- $sized := dig (.Values.size | default "") "config" dict (.Values.sizes | default dict) -}}
 {{- /* Quoted again, because a variable's value may look like a number or contain a `#`. */ -}}
 {{- $text := toYaml (mergeOverwrite $own (include "skald.closedConfig" . | fromYaml) (deepCopy $sized) (deepCopy .Values.config)) -}}
-{{- regexReplaceAll "(?m)(: |- )([$][{][A-Z0-9_]+[}])$" $text "${1}'${2}'" -}}
+{{- regexReplaceAll "(?m)(: |- )([$][{][A-Z0-9_]+(:-|:[?][^}']*)?[}])$" $text "${1}'${2}'" -}}
 {{- end -}}
 
 {{- define "skald.ownConfig" -}}
@@ -60,8 +60,8 @@ storage_config:
     s3forcepathstyle: {{ or $s3.forcePathStyle $values.minio.enabled }}
     insecure: {{ $s3.insecure }}
 {{- if $keys }}
-    access_key_id: ${S3_ACCESS_KEY}
-    secret_access_key: ${S3_SECRET_KEY}
+    access_key_id: ${S3_ACCESS_KEY:-}
+    secret_access_key: ${S3_SECRET_KEY:-}
 {{- end }}
 {{- end }}
 ingester:
@@ -91,7 +91,7 @@ cache:
   redis:
     endpoint: {{ .redis | quote }}
 {{- if or $values.existingSecret $values.cache.redisPassword }}
-    password: ${REDIS_PASSWORD}
+    password: ${REDIS_PASSWORD:-}
 {{- end }}
 {{- end }}
 runtime_config:

@@ -43,9 +43,21 @@ optional. `commonLabels` have the lowest precedence, so that they cannot break a
 {{- include "skald.stableLabels" (dict "root" .root "component" .component "extra" (mergeOverwrite $own (.extra | default dict))) -}}
 {{- end -}}
 
+{{/* An image, with `global.imageRegistry` in place of its own registry. Takes {root, image}. */}}
+{{- define "skald.mirrored" -}}
+{{- with (.root.Values.global).imageRegistry -}}
+{{- /* As for Docker, the first part is a registry only if it looks like a host. */ -}}
+{{ trimSuffix "/" . }}/{{ regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $.image "" }}
+{{- else -}}
+{{ .image }}
+{{- end -}}
+{{- end -}}
+
 {{- define "skald.image" -}}
-{{- $image := .Values.image.repository -}}
-{{- with .Values.image.registry }}{{ $image = printf "%s/%s" . $image }}{{ end -}}
+{{- $image := include "skald.mirrored" (dict "root" . "image" .Values.image.repository) -}}
+{{- if and .Values.image.registry (not (.Values.global).imageRegistry) -}}
+{{- $image = printf "%s/%s" .Values.image.registry $image -}}
+{{- end -}}
 {{- if .Values.image.digest -}}
 {{ $image }}@{{ .Values.image.digest }}
 {{- else -}}
@@ -152,6 +164,7 @@ order, and has `role`, the value of -target. The other templates iterate over th
 {{- range $key, $own := $chosen }}
 {{- $sized := index $size $key | default dict }}
 {{- $component := mergeOverwrite (deepCopy $root.Values.defaults) (deepCopy (default dict $own)) (deepCopy $sized) }}
+{{- include "skald.joinLists" (dict "into" $component "blocks" (list $root.Values.defaults (default dict $own) $sized)) }}
 {{- $_ := set $component "role" (ternary "all" (kebabcase $key) (has $key (list "single" "replicated"))) }}
 {{- $_ := set $component "holdsCopies" (has $key (list "ingester" "replicated")) }}
 {{- $path := ternary $key (printf "components.%s" $key) (eq $component.role "all") }}
@@ -220,6 +233,11 @@ order, and has `role`, the value of -target. The other templates iterate over th
 {{- define "skald.gateway" -}}
 {{- $sized := dig (.Values.size | default "") "gateway" dict (.Values.sizes | default dict) -}}
 {{- toYaml (mergeOverwrite (deepCopy .Values.gateway) (deepCopy $sized)) -}}
+{{- end -}}
+
+{{/* Not empty if the gateway runs and asks for a password. */}}
+{{- define "skald.gatewayHasLogin" -}}
+{{- if and .Values.gateway.enabled .Values.gateway.basicAuthSecret }}true{{ end -}}
 {{- end -}}
 
 {{/* Not empty if an autoscaler, the chart's or another, owns the replicas of a component or of the gateway. */}}

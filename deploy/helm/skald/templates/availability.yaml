@@ -38,6 +38,8 @@ metadata:
   name: {{ $name }}
   labels:
     {{- include "skald.labels" (dict "root" $root "component" $c.role) | nindent 4 }}
+  # Helm creates before it deletes, and KEDA would refuse a ScaledObject that takes this autoscaler's place.
+  annotations: {validations.keda.sh/hpa-ownership: "false"}
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: {{ $name }}}
   minReplicas: {{ div (add (int $c.autoscaling.minReplicas) (len $zones) -1) (len $zones) }}

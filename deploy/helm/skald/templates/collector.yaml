@@ -55,7 +55,8 @@ spec:
       securityContext: {runAsUser: 0, runAsGroup: 0, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: skald-collector
-          image: {{ required "collector.image is not set: upgrade without --reuse-values" $c.image }}
+          {{- $image := required "collector.image is not set: upgrade without --reuse-values" $c.image }}
+          image: {{ include "skald.mirrored" (dict "root" . "image" $image) }}
           args: [--config=/etc/collector/collector.yaml]
           env:
             - name: NODE_NAME

@@ -22,7 +22,7 @@ spec:
       {{- include "skald.everyPod" (dict "root" . "component" (dict "role" "minio")) | nindent 6 }}
       containers:
         - name: minio
-          image: {{ .Values.minio.image }}
+          image: {{ include "skald.mirrored" (dict "root" . "image" .Values.minio.image) }}
           {{- /* MinIO treats each directory as a bucket. */}}
           {{- $minio := `mkdir -p "/data/$BUCKET" && exec minio server --certs-dir /tmp/certs /data` }}
           command: [sh, -c, {{ .Values.minio.command | default $minio | toJson }}]
@@ -94,7 +94,7 @@ spec:
       {{- include "skald.everyPod" (dict "root" . "component" (dict "role" "redis")) | nindent 6 }}
       containers:
         - name: redis
-          image: {{ .Values.redis.image }}
+          image: {{ include "skald.mirrored" (dict "root" . "image" .Values.redis.image) }}
           command:
             - sh
             - -c

@@ -54,7 +54,7 @@ spec:
       {{- end }}
       containers:
         - name: nginx
-          image: {{ .Values.gateway.image }}
+          image: {{ include "skald.mirrored" (dict "root" . "image" .Values.gateway.image) }}
           # Listen on IPv6 only if the pod has an IPv6 address, because not every kernel supports it.
           command:
             - sh

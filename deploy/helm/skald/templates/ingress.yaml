@@ -2,7 +2,7 @@
 {{- $root := . }}
 {{- $components := include "skald.components" . | fromYaml }}
 {{- /* The Ingress must not bypass the gateway's authentication. */}}
-{{- $guarded := and .Values.gateway.enabled .Values.gateway.basicAuthSecret }}
+{{- $guarded := include "skald.gatewayHasLogin" . }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress

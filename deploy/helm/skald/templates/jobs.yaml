@@ -6,9 +6,7 @@
 {{- /* Not their containers: a sidecar would keep the Job from completing. */}}
 {{- $c := pick $server "podLabels" "podAnnotations" "nodeSelector" "tolerations" "affinity" "priorityClassName" "resources" "sharedClaim" }}
 {{- $c = mergeOverwrite $c (deepCopy $job) (dict "role" "job") }}
-{{- range list "extraEnv" "extraEnvFrom" "extraVolumes" "extraVolumeMounts" }}
-{{- $_ := set $c . (concat (get $server . | default list) (get $job . | default list)) }}
-{{- end }}
+{{- include "skald.joinLists" (dict "into" $c "blocks" (list $server $job)) }}
 {{- if and (eq $root.Values.mode "single") (eq $root.Values.storage.backend "filesystem") }}
 {{- if not $server.stateful }}{{ fail "jobs cannot reach a store in the pod's emptyDir: set single.volume.size" }}{{ end }}
 {{- $_ := set $c "dataClaim" (printf "data-%s-0" $server.name) }}
@@ -34,6 +32,13 @@ spec:
     spec:
       # Exit status 1 may be a finding, such as a corrupt object, which a retry would only repeat.
       backoffLimit: 0
+      # An eviction is no finding, and the commands can be interrupted and run again.
+      podFailurePolicy:
+        rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget, status: "True"}]}]
+      {{- /* A run that hangs would stop all later ones. A week leaves time for a first full backup. */}}
+      {{- with dig "activeDeadlineSeconds" (ternary 0 604800 (empty $job.schedule)) $job }}
+      activeDeadlineSeconds: {{ int64 . }}
+      {{- end }}
       template:
         metadata:
           labels:

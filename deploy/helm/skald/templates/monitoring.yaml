@@ -69,6 +69,39 @@ spec:
         {{- end }}
         {{- end }}
 {{- end }}
+{{- $scheduled := list }}
+{{- range $name, $job := $.Values.jobs }}
+{{- if $job.schedule }}{{ $scheduled = append $scheduled (printf "%s-%s" (include "skald.fullname" $) $name) }}{{ end }}
+{{- end }}
+{{- if $scheduled }}
+{{- $jobs := printf `{namespace=%q, cronjob=~%q}` $.Release.Namespace (join "|" $scheduled) }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ include "skald.fullname" $ }}-jobs
+  labels:
+    {{- include "skald.labels" (dict "root" $ "component" "" "extra" .labels) | nindent 4 }}
+spec:
+  groups:
+    - name: skald-jobs
+      rules:
+        # No fixed age suits every schedule, so the last success is compared with the last start. The ranges bridge a
+        # restart of kube-state-metrics, which has these metrics.
+        - alert: SkaldJobOverdue
+          {{- $started := printf "max by (namespace, cronjob) (max_over_time(kube_cronjob_status_last_schedule_time%s[15m]))" $jobs }}
+          {{- $succeeded := printf "max by (namespace, cronjob) (max_over_time(kube_cronjob_status_last_successful_time%s[15m]))" $jobs }}
+          expr: |
+            {{ $started }}
+              unless {{ $succeeded }}
+                >= {{ $started }}
+          for: 12h
+          labels: {severity: warning}
+          annotations:
+            summary: {{ `The CronJob {{ $labels.cronjob }} has been due for 12 hours without a success.` }}
+            description: Its runs fail or hang. Read the log of its last Job.
+            runbook: docs/runbooks.md#skaldjoboverdue
+{{- end }}
 {{- end }}
 {{- end }}
 {{- with .Values.monitoring.dashboard }}

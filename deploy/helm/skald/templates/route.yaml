@@ -4,7 +4,7 @@
 {{- if not $route.parentRefs }}{{ fail "route.enabled needs route.parentRefs" }}{{ end }}
 {{- $name := include "skald.fullname" . }}
 {{- /* The routes must not bypass the gateway's authentication. */}}
-{{- $guarded := and .Values.gateway.enabled .Values.gateway.basicAuthSecret }}
+{{- $guarded := include "skald.gatewayHasLogin" . }}
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute

@@ -30,7 +30,7 @@ spec:
   {{- include "skald.everyPod" (dict "root" . "component" (dict "role" "test")) | nindent 2 }}
   containers:
     - name: roundtrip
-      image: {{ .Values.test.image }}
+      image: {{ include "skald.mirrored" (dict "root" . "image" .Values.test.image) }}
       command: [sh, /test/roundtrip.sh]
       env:
         - {name: PUSH_URL, value: "{{ include "skald.urlFor" (dict "root" . "role" "distributor") }}"}
