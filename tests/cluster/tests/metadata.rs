@@ -60,6 +60,12 @@ async fn lists_have_the_values_of_visible_lines() -> Result<()> {
     for caller in [&plain, &as_loki, &as_label] {
         push_pods(caller).await?;
     }
+    let mixed = skald.as_user("admin", "mixed");
+    push_pods(&mixed).await?;
+    let broken = json!([[(now() - HOUR_NS).to_string(), "{\"number\": 9}"], [(now() - HOUR_NS).to_string(), "{"]]);
+    for caller in [&mixed, &as_label] {
+        caller.push(&[json!({"stream": {"namespace": "dev", "pod": "mail-0"}, "values": broken})]).await?;
+    }
     let (restricted, both) = (skald.as_user("restricted", "plain"), skald.as_user("admin", "plain|as_label"));
     let cases = [
         (&plain, "pod", PROD, "7h", "prod-0 prod-1 prod-2 prod-3 prod-4 prod-5"),
@@ -75,6 +81,11 @@ async fn lists_have_the_values_of_visible_lines() -> Result<()> {
         // A keyword of LogQL.
         (&plain, "by", PROD, "7h", "me"),
         (&plain, "number", PROD, "7h", ""),
+        (&plain, "number", r#"{namespace="prod"} | logfmt | level="error""#, "7h", "0 3"),
+        (&restricted, "pod", r#"{namespace=~".+"} |= "error""#, "7h", "prod-0 prod-3"),
+        (&mixed, "number", r#"{namespace="dev"} | json"#, "7h", "9"),
+        (&mixed, "pod", "", "90m", "mail-0 prod-5 secret-5"),
+        (&as_label, "pod", "", "90m", "mail-0 prod-5 secret-5"),
         (&restricted, "pod", "", "150m", "prod-4 prod-5"),
         (&both, "by", PROD, "7h", "me"),
         (&as_loki, "pod", PROD, "7h", ""),

@@ -7,6 +7,7 @@ mod bounds;
 mod causes;
 mod contrast;
 mod hidden;
+mod metadata;
 mod processes;
 mod rights;
 mod sharing;

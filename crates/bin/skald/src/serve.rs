@@ -35,6 +35,7 @@ pub(crate) async fn run(specs: &[RoleSpec], loaded: Loaded) -> Result<()> {
     let limits = overrides.handle();
     let server = ServerParts {
         config: Arc::clone(&config),
+        limits: limits.clone(),
         lifecycle: lifecycle.clone(),
         metrics: metrics.clone(),
         log: log.clone(),

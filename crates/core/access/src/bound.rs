@@ -4,7 +4,9 @@
 
 use std::{fmt, sync::Arc};
 
+use skald_limits::DemoteLabels;
 use skald_logql::{Expr, LogExpr, MatchOp, Matcher, ParseError, syntax::ast::RangeOp};
+use skald_model::DETECTED_LEVEL;
 
 /// Label of the matcher that matches no stream.
 const HIDDEN: &str = "__hidden__";
@@ -31,9 +33,30 @@ impl Bound {
         self.0.is_empty()
     }
 
-    /// Returns a warning if the bound of `user` names one of the names of structured `metadata` that act as labels.
-    pub fn metadata_warning(&self, user: &str, metadata: &[String]) -> Option<String> {
-        let name = self.0.iter().map(Matcher::name).find(|name| metadata.iter().any(|other| other == name))?;
+    /// Returns the matchers that test structured metadata for a tenant with these `settings`.
+    pub fn on_metadata<'a>(&'a self, settings: &'a DemoteLabels) -> impl Iterator<Item = &'a Matcher> {
+        self.0.iter().filter(|matcher| settings.tests_metadata(matcher.name()))
+    }
+
+    /// Returns why a tenant with these `settings` cannot be read with this bound, if so.
+    ///
+    /// Nearly every line has a level as metadata. So a matcher that needs a level shows far more than the streams with such a
+    /// label, for which it may have been written. The tenant's settings must confirm that this is meant.
+    pub fn refusal(&self, settings: &DemoteLabels) -> Option<String> {
+        let widens = |matcher: &&Matcher| matcher.name() == DETECTED_LEVEL && !matcher.matches_empty();
+        let matcher = self.0.iter().find(widens).filter(|_| !settings.lists_metadata(DETECTED_LEVEL))?;
+        Some(format!(
+            "{matcher} in a user's selector shows every line of that level, and not only streams with such a label; if that \
+             is meant, add {DETECTED_LEVEL} to the tenant's demote_labels.metadata, or else select by another label"
+        ))
+    }
+
+    /// Returns a warning if the bound of `user` is [refused](Bound::refusal), or tests metadata that `settings` list.
+    pub fn metadata_warning(&self, user: &str, settings: &DemoteLabels) -> Option<String> {
+        if let Some(refusal) = self.refusal(settings) {
+            return Some(format!("the requests of {user:?} get 403: {refusal}"));
+        }
+        let name = self.0.iter().map(Matcher::name).find(|name| settings.lists_metadata(name))?;
         Some(format!(
             "the selector of {user:?} names {name}, which demote_labels.metadata takes from structured metadata: an \
              application that sets this metadata chooses who may read its lines"
@@ -165,6 +188,23 @@ mod tests {
             assert_eq!(tree(&bounded), tree(expect), "{query}");
             assert_eq!(bound.query(&bounded).unwrap(), bounded, "{query} twice");
             assert_eq!((bound.covers(&tree(query)), bound.covers(&tree(&bounded))), covered, "{query}");
+        }
+    }
+
+    #[test]
+    fn a_bound_that_needs_a_level_is_refused_until_the_tenant_lists_it() {
+        let listed = DemoteLabels { metadata: vec![DETECTED_LEVEL.into()], ..DemoteLabels::default() };
+        for (selector, is_refused) in [
+            (r#"{detected_level="error"}"#, true),
+            (r#"{app="a", detected_level=~"warn|error"}"#, true),
+            (r#"{detected_level!=""}"#, true),
+            (r#"{detected_level!="debug"}"#, false),
+            (r#"{detected_level=~"error|"}"#, false),
+            (r#"{level="error"}"#, false),
+        ] {
+            let bound = Bound::parse(selector).unwrap();
+            assert_eq!(bound.refusal(&DemoteLabels::default()).is_some(), is_refused, "{selector}");
+            assert_eq!(bound.refusal(&listed), None, "{selector}");
         }
     }
 

@@ -95,7 +95,7 @@ impl Users {
             if concerned.is_empty() || tenant == ANY_TENANT {
                 concerned.push(limits.defaults());
             }
-            warnings.extend(concerned.iter().filter_map(|it| bound.metadata_warning(name, &it.demote_labels.metadata)));
+            warnings.extend(concerned.iter().filter_map(|it| bound.metadata_warning(name, &it.demote_labels)));
         }
         warnings
     }

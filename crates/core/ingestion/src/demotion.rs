@@ -91,14 +91,6 @@ impl<'l> Demotion<'l> {
         stored
     }
 
-    /// Returns the `stored` labels with a placeholder for each name in `demote_labels.metadata`, or `None` if they need none.
-    /// Queries then take the metadata of each row for that label. A pushed label of the same name wins.
-    pub fn with_metadata(self, stored: &Labels) -> Option<Labels> {
-        let mut added = self.0.demote_labels.metadata.iter().filter(|name| stored.get(name).is_none()).peekable();
-        added.peek()?;
-        Some(Labels::from_pairs(stored.iter().chain(added.map(|name| (name.as_str(), DEMOTED_VALUE)))))
-    }
-
     /// Demotes the least useful labels until the others are within `max_label_names_per_series`.
     fn demote_excess(self, pairs: &mut [(&str, &str)]) {
         let is_counted = |&(name, value): &(&str, &str)| name != SERVICE_NAME_LABEL && value != DEMOTED_VALUE;

@@ -78,8 +78,9 @@ pub struct DemoteLabels {
     /// Default none. These labels are always [demoted](ingestion.md#demoted-labels): they are stored with each line, so
     /// that their values create no streams.
     pub names: Vec<String>,
-    /// Default none. Structured metadata with these names, such as `pod` or `detected_level`,
-    /// [acts as a demoted label](ingestion.md#structured-metadata-in-grafana) in the lines that are pushed from now on.
+    /// Default none. For these names, such as `pod`, a matcher
+    /// [tests the structured metadata](ingestion.md#use-metadata-in-selectors) of lines whose stream has no such label, as
+    /// it does for `detected_level`. This includes the lines that are already stored.
     pub metadata: Vec<String>,
     /// Default `false`. If true, labels beyond `max_label_names_per_series` or `max_label_value_length` are demoted,
     /// and their stream is accepted.

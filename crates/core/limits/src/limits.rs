@@ -196,8 +196,9 @@ pub struct Limits {
     pub max_entries_limit_per_query: u32,
     /// Default `500`. The result of a range query or a rule may have at most this many series. `0` means no limit.
     pub max_query_series: u32,
-    /// Default `true`. If no selected stream has a label, its list of values has those of the
-    /// [structured metadata](ingestion.md#structured-metadata-in-grafana) of that name. If false, the list is empty, as in Loki.
+    /// Default `true`. The list of a label's values also has those of the
+    /// [structured metadata](ingestion.md#structured-metadata-in-grafana) or parsed field of that name. If false, it has only
+    /// those of labels, as in Loki.
     pub list_metadata_values: bool,
     /// Default `10000`. The result of an instant query, whose series have only one sample each, may have at most this
     /// many series. If only `max_query_series` is set, that value applies.

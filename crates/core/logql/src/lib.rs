@@ -14,6 +14,7 @@
 //! 5. [`parse()`] and its variants: parsing plus validation of the stages. [`anchoring`] has the meaning of `|>` where
 //!    it destroys lines. [`PlainSearch`] turns plain words into a query with a `search` stage.
 //!    [`inner`] replaces inner queries with their values. [`nameable()`] lets a query test any label or field.
+//!    `metadata` turns matchers on structured metadata into filters.
 //!    [`rollout`] knows the queries that earlier releases must not run.
 //! 6. `analysis`: facts about a query that storage can prune with, such as [`LineConditions`].
 //! 7. [`Pipeline`]: runs the stages over a batch of rows.
@@ -47,6 +48,7 @@ pub mod label_names;
 mod line_regex;
 mod line_test;
 mod matcher;
+mod metadata;
 mod nameable;
 mod number;
 mod optimizations;
@@ -92,4 +94,4 @@ pub use syntax::{
 };
 
 /// Version of the meaning of queries. Raise it when a query gets another result, so that no cache mixes the two.
-pub const SEMANTICS_VERSION: u32 = 8;
+pub const SEMANTICS_VERSION: u32 = 9;

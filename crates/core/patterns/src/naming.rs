@@ -56,7 +56,8 @@ impl<'a> Record<'a> {
     pub(crate) fn is_taken(self, name: &str) -> bool {
         let Self::Stored(labels, rows, row) = self else { return false };
         let has_key = |key| !rows.metadata.value(key, row).is_empty() && shown_metadata(labels, key) == name;
-        labels.get(name).is_some() || label_names::origins(name).any(has_key)
+        // A row of a stream with a placeholder may lack the value, and then the label.
+        labels.get(name).is_some_and(|value| value != DEMOTED_VALUE) || label_names::origins(name).any(has_key)
     }
 }
 
@@ -130,6 +131,11 @@ impl ShapeNames {
         }
         for field in located.fields.iter().filter(|field| !field.is_container) {
             let name = self.naming.of(&field.name);
+            // Only its rows tell whether a placeholder takes the name.
+            if labels.get(&name) == Some(DEMOTED_VALUE) {
+                named.is_partial = true;
+                continue;
+            }
             let is_renamed = labels.get(&name).is_some() || label_names::is_reserved(&name);
             let name = if is_renamed { label_names::renamed(&name).into() } else { name };
             // Only some rows may have the metadata.

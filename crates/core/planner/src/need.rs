@@ -80,7 +80,11 @@ impl<'a> Need<'a> {
     pub(crate) fn by_level(self) -> bool {
         let Self::Counts(need) = self else { return false };
         // A query that uses only stream labels, as a volume does, must not get the level of other streams as a label.
-        if uses(need, Histogram::LEVEL_KEY) { need.needs_metadata } else { self.level_matchers().next().is_some() }
+        if uses(need, Histogram::LEVEL_KEY) {
+            uses_metadata(need, Histogram::LEVEL_KEY)
+        } else {
+            self.level_matchers().next().is_some()
+        }
     }
 
     /// The matchers of the selector on the level. Where the level is a demoted label, they select cells of the histogram.
@@ -107,5 +111,5 @@ fn uses(need: &RangeNeed, label: &str) -> bool {
 }
 
 fn uses_metadata(need: &RangeNeed, key: &str) -> bool {
-    need.needs_metadata && uses(need, key)
+    need.used_metadata().is_none_or(|used| used.iter().any(|used| **used == *key))
 }

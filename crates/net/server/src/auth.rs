@@ -31,6 +31,7 @@ use axum::{
 use http::{HeaderMap, StatusCode, request::Parts};
 use serde_json::{Map, Value, json};
 use skald_access::{AccessError, Browser, Requirement, Right, User};
+use skald_config::LimitsHandle;
 use skald_model::ErrorCode;
 
 pub use self::{
@@ -55,6 +56,7 @@ pub(crate) struct Guard {
     /// `None` if no users are configured, in which case every request passes.
     pub(crate) logins: Option<Arc<Logins>>,
     pub(crate) tenants: Arc<TenantPolicy>,
+    pub(crate) limits: LimitsHandle,
     /// `server.http_path_prefix`
     pub(crate) prefix: Arc<str>,
     /// True when `/` is the web UI.
@@ -134,6 +136,14 @@ impl Guard {
             Requirement::Right(right) if right.is_cluster_wide() => login.user.require(right).map(|()| Grant::Cluster),
             Requirement::Right(right) => login.user.authorize(right, self.tenants.named(headers)?).map(Grant::Tenants),
         };
+        if let Ok(Grant::Tenants(allowed)) = &granted {
+            let bounded = allowed.iter().filter(|(_, bound)| !bound.is_open());
+            for (tenant, bound) in bounded {
+                if let Some(refusal) = bound.refusal(&self.limits.for_tenant(tenant).demote_labels) {
+                    return Err(forbidden(format!("tenant {tenant}: {refusal}")));
+                }
+            }
+        }
         granted.map_err(|refusal| match refusal {
             // Clients recognize a missing tenant by Loki's status code and message prefix.
             AccessError::Unnamed(_) => {

@@ -70,8 +70,15 @@ pub(crate) fn http_router(
     let state = Instrument::new(parts.metrics.clone(), prefix);
     let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
     let resource = Resource::of(&parts.config).map(Arc::new);
-    let guard =
-        Guard { logins, tenants: Arc::clone(&tenants), prefix: prefix.into(), has_page, resource, list_tenants };
+    let guard = Guard {
+        logins,
+        tenants: Arc::clone(&tenants),
+        limits: parts.limits.clone(),
+        prefix: prefix.into(),
+        has_page,
+        resource,
+        list_tenants,
+    };
     let routing =
         PortRouting { has_admin_port: parts.config.server.admin_listen_port != 0, prefix: prefix.into(), has_page };
     let bodies = BodyMemory { memory: parts.memory.clone(), tenants: Arc::clone(&tenants), prefix: prefix.into() };
@@ -98,6 +105,7 @@ pub(crate) fn guard_external(parts: &ServerParts, logins: Option<Arc<Logins>>, c
     let guard = Guard {
         logins,
         tenants: Arc::clone(&tenants),
+        limits: parts.limits.clone(),
         prefix: "".into(),
         has_page: false,
         resource: None,

@@ -1106,6 +1106,9 @@ pub struct StreamsResponse {
     /// Distinct names or values requested by Selection.labels. The caller must add those of `streams`.
     #[prost(string, repeated, tag = "3")]
     pub labels: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whether every selected stream has the label whose values are requested.
+    #[prost(bool, tag = "4")]
+    pub all_have_label: bool,
     #[prost(message, optional, tag = "20")]
     pub reliance: ::core::option::Option<Reliance>,
 }
@@ -3787,6 +3790,9 @@ pub struct PickTask {
     /// Its bytes_max has no effect.
     #[prost(message, optional, tag = "1")]
     pub log: ::core::option::Option<LogTask>,
+    /// With `near`: label filters that the neighbours must pass, such as ` | pod="a"`. They skip the stages of the query.
+    #[prost(string, tag = "6")]
+    pub context_filters: ::prost::alloc::string::String,
     #[prost(oneof = "pick_task::Pick", tags = "2, 3, 4, 5")]
     pub pick: ::core::option::Option<pick_task::Pick>,
 }
@@ -3852,7 +3858,7 @@ pub struct MetricTask {
     /// cannot be divided.
     #[prost(uint64, tag = "5")]
     pub bytes_max: u64,
-    /// Series get stream labels only.
+    /// Series get stream labels only. The query may have filters on metadata, and `by` may name the keys that they test.
     #[prost(bool, tag = "6")]
     pub without_metadata: bool,
     /// The frontend can split the task by time. If the task is too large, its ShardsOutcome may list no streams.
@@ -4025,6 +4031,9 @@ pub struct StreamsOutcome {
     /// Whether `labels` lacks values of a demoted label, because it has too many.
     #[prost(bool, tag = "6")]
     pub is_cut: bool,
+    /// Whether it is certain that no selected stream has structured metadata in place of the label whose values are listed.
+    #[prost(bool, tag = "7")]
+    pub has_all_values: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ValuesOfLabel {

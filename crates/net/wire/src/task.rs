@@ -65,6 +65,8 @@ pub struct PickTask {
     pub log: LogTask,
     /// The lines to return.
     pub pick: Pick,
+    /// Label filters that the neighbours of [`Pick::Near`] must pass, such as ` | pod="a"`. They skip the query's stages.
+    pub context_filters: String,
 }
 
 /// Task that evaluates a metric query at the steps `start`, `start + step_ns` and so on, up to `end`.
@@ -80,7 +82,7 @@ pub struct MetricTask {
     pub step_ns: i64,
     /// Read limit in bytes. A larger task returns shards, unless its streams cannot be divided.
     pub bytes_max: Option<NonZeroU64>,
-    /// Whether series get stream labels only, without structured metadata.
+    /// Whether series get stream labels only. The query may have filters on metadata, and `by` may name their keys.
     pub without_metadata: bool,
     /// Whether the frontend can split the task by time. If so, a task that is too large need not return any shards.
     pub divisible: bool,
@@ -129,7 +131,7 @@ pub enum TooLarge {
 /// Task that lists the matching streams or their labels.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamsTask {
-    /// LogQL stream selector; `{}` matches every stream.
+    /// LogQL stream selector; `{}` matches every stream. If filters on metadata follow, only the lines that pass count.
     pub selector: String,
     /// Time range in which a stream must have rows.
     pub range: TimeRange,

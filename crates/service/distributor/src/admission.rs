@@ -154,7 +154,6 @@ impl Admission<'_> {
         let (line_bytes, newest) = bytes_and_newest(stream);
         let stored = self.demote(labels, newest);
         let demoted = stored.as_ref().map_or_else(Vec::new, |stored| demoted_pairs(labels, stored));
-        let stored = Demotion::new(limits).with_metadata(stored.as_ref().unwrap_or(labels)).or(stored);
         let total = self.totals.get_mut(labels);
         let labels = stored.as_ref().unwrap_or(labels);
         let charge = || rates.admit(tenant, labels, total.line_bytes, total.newest, limits, now);

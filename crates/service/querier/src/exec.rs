@@ -1,6 +1,7 @@
 //! Evaluation of tasks, one module per kind. Each compiles its query, consumes a snapshot and encodes the result.
 
 mod counts;
+mod filtered_streams;
 mod log;
 mod metric;
 mod pick;

@@ -155,7 +155,7 @@ async fn tail(
     }
     let job = hub.executor.compute(move |_, _| {
         let params = TailParams::parse(&text, now_ns).and_then(|params| params.limited(&limits, now_ns));
-        Ok(params.map_err(Failure::bad_request)?.within(&bound))
+        Ok(params.map_err(Failure::bad_request)?.within(&bound, &limits))
     });
     let mut params = match job.await {
         Ok(params) => params,

@@ -48,6 +48,7 @@ mod missed_columns;
 mod outages;
 mod paths;
 mod picks;
+mod placeholders;
 mod pruning;
 mod refusals;
 mod retries;

@@ -5,6 +5,7 @@
 mod contrast;
 mod detected;
 mod matching;
+mod metadata_hint;
 mod metadata_values;
 mod patterns;
 mod reasons;
@@ -15,6 +16,8 @@ mod volume;
 
 pub(crate) use contrast::{Contrast, ContrastRequest, Finding, run_contrast};
 pub(crate) use detected::{Detected, detect_fields, detected_labels};
+pub(crate) use metadata_hint::MetadataHint;
+pub(crate) use metadata_values::list_values_in_lines;
 pub(crate) use patterns::{PatternSeries, Patterns, costly_patterns, find_patterns};
 pub(crate) use reasons::Inquiry;
 pub(crate) use streams::{

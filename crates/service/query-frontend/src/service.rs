@@ -68,7 +68,13 @@ impl QueryFrontend {
     /// Assembles a frontend.
     pub fn start(parts: QueryFrontendParts<'_>) -> Arc<Self> {
         let metrics = Arc::new(Metrics::new(parts.registry));
-        let tails = TailProxy::new(&parts.tail_proxy_url, parts.dialer, parts.workers.clone(), parts.memory.clone());
+        let tails = TailProxy::new(
+            &parts.tail_proxy_url,
+            parts.limits.clone(),
+            parts.dialer,
+            parts.workers.clone(),
+            parts.memory.clone(),
+        );
         let meter = Arc::new(Meter::new(parts.memory.limit()));
         let dispatcher = Arc::new(Dispatcher::new(
             parts.schedulers,

@@ -1,6 +1,8 @@
 //! Calls every read endpoint as users with random tenants, selectors and rights. Each response must equal that of an
-//! oracle tenant, which holds only the streams that the user may see. For multi-tenant queries, the oracle has an
+//! oracle tenant, which holds only the lines that the user may see. For multi-tenant queries, the oracle has an
 //! ordinary label in place of `__tenant_id__`.
+
+use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
@@ -11,6 +13,10 @@ use skald_testkit::load::now;
 use super::{Caller, Skald, lines, user};
 
 const USERS: usize = 12;
+/// The number of further users, whose selectors also test metadata.
+const METADATA_USERS: usize = 4;
+/// A name in `demote_labels.metadata`. Some streams have it as a label, and some lines as metadata.
+const NODE: &str = "node";
 const TENANTS: [&str; 3] = ["t0", "t1", "t2"];
 const STREAMS: usize = 36;
 const MINUTE_NS: i64 = 60_000_000_000;
@@ -59,8 +65,23 @@ impl Matcher {
         Self { label, values: all.sample(rng, count).copied().collect(), is_negated: rng.random_bool(0.3) }
     }
 
-    fn passes(&self, stream: &Value) -> bool {
-        self.values.contains(&stream["stream"][self.label].as_str().unwrap_or_default()) != self.is_negated
+    fn on_metadata(number: usize) -> Self {
+        let (label, values, is_negated) = match number % 4 {
+            0 => (NODE, vec!["n0"], true),
+            1 => ("detected_level", vec!["info"], true),
+            2 => (NODE, vec!["n1", ""], true),
+            _ => (NODE, vec!["n0", ""], false),
+        };
+        Self { label, values, is_negated }
+    }
+
+    fn passes(&self, labels: &Value, line: &Value) -> bool {
+        let of_line = match self.label {
+            NODE => line[2][NODE].as_str(),
+            "detected_level" => line[1].as_str().and_then(|text| text.split([' ', '=']).nth(1)),
+            _ => None,
+        };
+        self.values.contains(&labels[self.label].as_str().or(of_line).unwrap_or_default()) != self.is_negated
     }
 
     fn text(&self) -> String {
@@ -81,6 +102,10 @@ struct Case {
 impl Case {
     fn random(rng: &mut StdRng, number: usize) -> Self {
         let count = [1, 1, 2, 3][number % 4];
+        if number >= USERS {
+            let bound = |(at, tenant): (usize, &&'static str)| (*tenant, vec![Matcher::on_metadata(number + at)]);
+            return Self { tenants: TENANTS.iter().take(count).enumerate().map(bound).collect(), may_query: true };
+        }
         let tenants: Vec<_> = TENANTS.sample(rng, count).copied().collect();
         let least = usize::from(count == 1);
         let bound = |tenant| (tenant, (0..rng.random_range(least..=2)).map(|_| Matcher::random(rng)).collect());
@@ -100,8 +125,12 @@ impl Case {
         self.tenants.iter().map(|(tenant, _)| *tenant).collect()
     }
 
-    fn sees(&self, tenant: &str, stream: &Value) -> bool {
-        self.tenants.iter().any(|(own, all)| *own == tenant && all.iter().all(|matcher| matcher.passes(stream)))
+    /// Returns `stream` with the lines that the user may see, if there are any.
+    fn seen(&self, tenant: &str, stream: &Value) -> Option<Value> {
+        let (_, matchers) = self.tenants.iter().find(|(own, _)| *own == tenant)?;
+        let mut lines = stream["values"].as_array()?.clone();
+        lines.retain(|line| matchers.iter().all(|matcher| matcher.passes(&stream["stream"], line)));
+        (!lines.is_empty()).then(|| json!({"stream": stream["stream"], "values": lines}))
     }
 }
 
@@ -112,7 +141,10 @@ fn stream(rng: &mut StdRng, labels: &Value, number: usize, from_ns: i64) -> Valu
         let time_ns = from_ns + (n * 10 + rng.random_range(0..10)) * MINUTE_NS + number as i64 + 1;
         let (level, took) = (["info", "error"][rng.random_range(0..2)], rng.random_range(1..50));
         let text = format!("level={level} took={took} from={} field{}=1", labels["pod"], number % 7);
-        json!([time_ns.to_string(), text, if number.is_multiple_of(2) { json!({"env": "prod"}) } else { json!({}) }])
+        let node = (number % 4 < 2 && n % 3 < 2).then(|| (NODE, format!("n{}", n % 3)));
+        let metadata: Value =
+            node.into_iter().chain(number.is_multiple_of(2).then(|| ("env", "prod".into()))).collect();
+        json!([time_ns.to_string(), text, metadata])
     };
     json!({"stream": labels, "values": (0..6).map(line).collect::<Vec<_>>()})
 }
@@ -167,15 +199,29 @@ fn requests(rng: &mut StdRng, is_several: bool) -> Vec<(String, Vec<(&'static st
     for query in suggesting.into_iter().filter(|_| !is_several) {
         add("search/reasons", query, &[]);
     }
+    add("label/node/values", "$", &[]);
+    add("label/detected_level/values", "", &[]);
+    add("label/took/values", "$ | logfmt", &[]);
+    add("query_range", "$ |= `took=1` | context 1", &[("limit", "1000")]);
+    add("query_range", "$", &[("limit", "5"), ("cursor", "new")]);
+    if !is_several {
+        add("export", "$", &[]);
+        add("contrast", "$", &[("where", "took>20")]);
+    }
     add("drilldown-limits", "", &[]);
     all
 }
 
 /// Strips the parts of a response that depend on the storage layout or, for errors, on execution order.
 fn comparable((status, text): &(u16, String)) -> (u16, Value) {
-    let mut value: Value = serde_json::from_str(text).unwrap_or_default();
+    let export = |_| if *status == 200 { text.as_str().into() } else { Value::Null };
+    let mut value: Value = serde_json::from_str(text).unwrap_or_else(export);
     for pointer in ["/data/stats", "/stats", "/chunks"] {
         value.pointer_mut(pointer).map(Value::take);
+    }
+    // `__context__` sorts between the tenant's label and its stand-in.
+    if let Some(Value::Array(streams)) = value.pointer_mut("/data/result").filter(|_| text.contains("__context__")) {
+        streams.sort_by_key(|stream| stream["values"].to_string());
     }
     (*status, value)
 }
@@ -184,18 +230,24 @@ fn comparable((status, text): &(u16, String)) -> (u16, Value) {
 async fn users_get_the_answers_of_a_tenant_with_only_their_streams() -> Result<()> {
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(Ok(18), |seed| seed.parse())?;
     let rng = &mut StdRng::seed_from_u64(seed);
-    let cases: Vec<Case> = (0..USERS).map(|number| Case::random(rng, number)).collect();
+    let cases: Vec<Case> = (0..USERS + METADATA_USERS).map(|number| Case::random(rng, number)).collect();
     let users = cases.iter().enumerate().map(|(number, case)| case.entry(&format!("u{number}"), rng)).collect();
     // Use small shards, so that some queries are sharded.
-    let settings = ["-querier.multi_tenant_queries_enabled=true", "-limits_config.tsdb_max_bytes_per_shard=1500"];
+    let settings = [
+        "-querier.multi_tenant_queries_enabled=true",
+        "-limits_config.tsdb_max_bytes_per_shard=1500",
+        "-limits_config.demote_labels.metadata=node",
+    ];
     let skald = Skald::start(users, &settings).await?;
 
     let mut labels = Vec::new();
     for number in 0..STREAMS {
         let values = LABELS.map(|(name, values)| (name, values[rng.random_range(0..values.len())].to_owned()));
         let pairs = values.into_iter().filter(|(_, value)| !value.is_empty());
-        labels.push(pairs.chain([("pod", format!("pod{number:02}"))]).collect::<Value>());
+        let node = number.is_multiple_of(5).then(|| (NODE, format!("n{}", number % 2)));
+        labels.push(pairs.chain(node).chain([("pod", format!("pod{number:02}"))]).collect::<Value>());
     }
+    let mut visible_pods = vec![BTreeSet::new(); cases.len()];
     // The first hour is flushed, so its results are cached. The last hour stays in memory.
     let start_ns = (now() / (60 * MINUTE_NS) - 5) * 60 * MINUTE_NS;
     for (hour, is_flushed) in [(0, true), (3, false)] {
@@ -206,8 +258,9 @@ async fn users_get_the_answers_of_a_tenant_with_only_their_streams() -> Result<(
         let own = |tenant| streams.iter().filter(|(own, _)| *own == tenant).map(|(_, stream)| stream.clone()).collect();
         let mut pushes: Vec<(String, Vec<Value>)> = TENANTS.map(|tenant| (tenant.to_owned(), own(tenant))).to_vec();
         for (number, case) in cases.iter().enumerate() {
-            let seen = streams.iter().filter(|(tenant, stream)| case.sees(tenant, stream)).cloned();
+            let seen = streams.iter().filter_map(|(tenant, stream)| Some((*tenant, case.seen(tenant, stream)?)));
             let labelled = seen.map(|(tenant, mut stream)| {
+                visible_pods[number].extend(stream["stream"]["pod"].as_str().map(str::to_owned));
                 if case.tenants.len() > 1 {
                     stream["stream"][TENANT_LABEL] = tenant.into();
                 }
@@ -233,8 +286,8 @@ async fn users_get_the_answers_of_a_tenant_with_only_their_streams() -> Result<(
         let mut unoptimized = skald.as_user(&format!("u{number}"), &header);
         unoptimized.headers.push(("x-skald-no-optimizations", "true".to_owned()));
         let oracle = skald.as_user("admin", &format!("only{number}"));
-        let is_hidden = |n: &usize| !case.sees(TENANTS[n % 3], &json!({"stream": labels[*n]}));
-        let hidden: Vec<String> = (0..STREAMS).filter(is_hidden).map(|n| format!("pod{n:02}")).collect();
+        let pods = (0..STREAMS).map(|n| format!("pod{n:02}"));
+        let hidden: Vec<String> = pods.filter(|pod| !visible_pods[number].contains(pod)).collect();
         for (path, params) in requests(rng, is_several) {
             let place =
                 || format!("seed {seed}, {}: {path} {params:?}", case.entry("u", &mut StdRng::seed_from_u64(0)));
@@ -259,7 +312,12 @@ async fn users_get_the_answers_of_a_tenant_with_only_their_streams() -> Result<(
                 continue;
             }
             let expect = fetch(&oracle, TENANT_LABEL).await?;
-            ensure!(comparable(&got) == comparable(&expect), "{}:\n{got:?}\nis not\n{expect:?}", place());
+            let [mut own, mut of_oracle] = [&got, &expect].map(comparable);
+            // With a matcher on metadata, these bytes leave out the metadata.
+            if number >= USERS && path.ends_with("index/stats") {
+                ensure!(own.1["bytes"].take().as_u64() <= of_oracle.1["bytes"].take().as_u64(), "{}", place());
+            }
+            ensure!(own == of_oracle, "{}:\n{got:?}\nis not\n{expect:?}", place());
             ensure!(got.0 == 200 || got.1.contains("JSONParserErr"), "{}: {got:?}", place());
             with_streams += usize::from(got.1.contains("\"pod\":\"pod"));
         }

@@ -490,6 +490,7 @@ paths:
     get:
       tags: [Labels and fields]
       summary: List the values of a label
+      description: Also lists structured metadata of that name. If `query` has a parser, also lists a parsed field.
       x-roles: [query-frontend]
       x-form: true
       parameters:

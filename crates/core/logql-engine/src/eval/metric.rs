@@ -93,6 +93,13 @@ impl MetricEvaluator {
         self.ranges.iter_mut().for_each(|range| range.set_now(now));
     }
 
+    /// Gives series the labels of their streams, as volumes and listings have them. The only stages must be filters on
+    /// metadata. They still see it, and `by` may name the keys that they test. The caller must then push no metadata
+    /// unless [`RangeNeed::needs_metadata`].
+    pub fn ignore_metadata(&mut self) {
+        self.ranges.iter_mut().zip(&mut self.needs).for_each(|(range, need)| range.ignore_metadata(need));
+    }
+
     /// Charges memory that grows with the data to `budget`. Must be called before rows are pushed.
     #[must_use]
     pub fn with_budget(mut self, budget: &Budget) -> Self {

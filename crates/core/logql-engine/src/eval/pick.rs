@@ -67,16 +67,18 @@ impl Picker {
         now: Timestamp,
         budget: &Budget,
     ) -> Result<Self, QueryError> {
-        Self::with_optimizations(log, pick, params, now, budget, Optimizations::On)
+        Self::with_optimizations(log, pick, Vec::new(), params, now, budget, Optimizations::On)
     }
 
-    /// Compiles the query with or without optimisations.
+    /// Compiles the query with or without optimisations. The neighbours of [`Pick::Near`] need not pass its stages, but
+    /// must pass `context_filters`.
     ///
     /// # Errors
     /// Same as [`Picker::new`].
     pub fn with_optimizations(
         mut log: LogExpr,
         pick: Pick,
+        context_filters: Vec<Stage>,
         mut params: LogParams,
         now: Timestamp,
         budget: &Budget,
@@ -94,7 +96,7 @@ impl Picker {
             }
             // One more line tells where to go on.
             Pick::HashedFrom(_) => params.limit = params.limit.saturating_add(1),
-            Pick::Near { .. } => log.stages.clear(),
+            Pick::Near { .. } => log.stages = context_filters,
         }
         let mut needed = Needed::to_select(&log.stages);
         label.iter().for_each(|label| needed.add(*label));

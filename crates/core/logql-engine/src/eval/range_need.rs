@@ -29,6 +29,8 @@ pub struct RangeNeed {
     pub only_lengths: bool,
     /// Whether structured metadata is needed.
     pub needs_metadata: bool,
+    /// The only keys of metadata that matter, if these are fewer than `labels`.
+    pub metadata_keys: Option<Vec<Arc<str>>>,
     /// The labels and metadata keys whose values matter, or `None` if any may.
     pub labels: Option<Vec<Arc<str>>>,
     /// Whether rows that agree in `labels` may be pre-counted. See
@@ -43,6 +45,11 @@ pub struct RangeNeed {
 }
 
 impl RangeNeed {
+    /// Returns the keys of metadata that matter, or `None` if any may.
+    pub fn used_metadata(&self) -> Option<&[Arc<str>]> {
+        if self.needs_metadata { self.metadata_keys.as_deref().or(self.labels.as_deref()) } else { Some(&[]) }
+    }
+
     /// Returns the times of all windows, if the step is longer than the range and so leaves gaps between them.
     pub fn windows_with_gaps(&self) -> Option<TimeSet> {
         let windows = (0..self.grid.steps().count).map(|step| self.grid.window(step));

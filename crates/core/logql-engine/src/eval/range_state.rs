@@ -71,6 +71,8 @@ pub(super) struct RangeState {
     /// Set if optimisations are off: the program that parses only the needed labels. See [`Self::push_unoptimized`].
     lenient: Option<Box<Program>>,
     keying: Keying,
+    /// If set, series have the labels of their streams, and of metadata only these keys, where `by` names them.
+    shown_metadata: Option<Vec<Arc<str>>>,
     fields: Option<Arc<FieldPlan>>,
     kind: SampleKind,
     /// Whether rows with errors produce samples instead of failing the query.
@@ -161,6 +163,7 @@ impl RangeState {
             program,
             lenient,
             keying,
+            shown_metadata: None,
             fields: fields.map(Arc::new),
             selector,
             kind,
@@ -221,6 +224,7 @@ impl RangeState {
             needs_lines: reads_lines || matches!(self.kind, SampleKind::LineBytes),
             only_lengths: !reads_lines,
             needs_metadata: !(by_nothing && plain),
+            metadata_keys: None,
             labels: if self.orders_samples { None } else { self.program.used_labels() },
             takes_counts: counts
                 && self.is_optimized()
@@ -230,6 +234,18 @@ impl RangeState {
             takes_minutes: grid.has_whole_minutes() && !self.orders_samples && self.fields.is_some(),
             fields: self.fields.clone(),
             grid,
+        }
+    }
+
+    /// See [`MetricEvaluator::ignore_metadata`](super::MetricEvaluator::ignore_metadata).
+    pub(super) fn ignore_metadata(&mut self, need: &mut RangeNeed) {
+        let tested: Vec<Arc<str>> = self.selector.leading_filters().map(|filter| filter.name().into()).collect();
+        need.needs_metadata = !tested.is_empty();
+        if need.needs_metadata {
+            // Groups of rows would put their own values of metadata into series.
+            (need.fields, need.takes_minutes) = (None, false);
+            need.metadata_keys = Some(tested.clone());
+            self.shown_metadata = Some(tested);
         }
     }
 
@@ -349,16 +365,11 @@ impl RangeState {
             store.take(0, &mut present);
             let present = present.padded(grid.steps().count);
             let values = present.into_iter().map(|value| if is_absent(value) { 1.0 } else { ABSENT }).collect();
-            return SeriesSet::of(vec![StepSeries { labels: absent_labels(&aggregation.range.selector), values }]);
+            let labels =
+                Labels::from_pairs(aggregation.range.selector.sole_equalities().map(|it| (it.name(), it.value())));
+            return SeriesSet::of(vec![StepSeries { labels, values }]);
         }
         let (labels, members) = series.into_parts();
         SeriesSet { labels, members, values: store, account }
     }
-}
-
-/// Returns the labels for `absent_over_time`: those with exactly one matcher in the selector, which must be `=`.
-fn absent_labels(selector: &LogExpr) -> Labels {
-    let once = |name: &str| selector.matchers.iter().filter(|m| m.name() == name).count() == 1;
-    let equal = selector.matchers.iter().filter(|m| m.op() == skald_logql::MatchOp::Eq && once(m.name()));
-    Labels::from_pairs(equal.map(|m| (m.name(), m.value())))
 }

@@ -2,7 +2,7 @@
 
 use skald_logql::{Expr, LogExpr, QueryError, parse, parse_matchers_allow_empty};
 use skald_logql_engine::{LogEvaluator, LogParams, MetricEvaluator, MetricParams, MetricResult, eval::resolve_in_rows};
-use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
+use skald_model::{DETECTED_LEVEL, Direction, Labels, Rows, RowsBuilder, Timestamp};
 use skald_template::{LineResults, LogLine, Sample};
 
 use super::InputStream;
@@ -64,10 +64,17 @@ pub(super) fn instant(query: &str, now: i64, rows: &Rows) -> Result<Vec<Sample>,
     }
 }
 
+/// A test has no tenant, and so no `demote_labels.metadata`.
+fn parsed(query: &str) -> Result<Expr, QueryError> {
+    let mut expr = parse(query)?;
+    expr.test_metadata(&|name| name == DETECTED_LEVEL);
+    Ok(expr)
+}
+
 fn evaluate(query: &str, now: i64, rows: &Rows) -> Result<MetricResult, QueryError> {
     let at = Timestamp(now);
     let params = MetricParams { start: at, end: at, step_ns: 0, max_series: SERIES_MAX };
-    let mut expr = parse(query)?;
+    let mut expr = parsed(query)?;
     resolve_in_rows(&mut expr, (now, now), rows)?;
     let mut evaluator = MetricEvaluator::new(&expr, params)?;
     for need in evaluator.needs().to_vec() {
@@ -84,7 +91,7 @@ pub(super) fn lines(queries: &[LineQuery], rows: &Rows) -> Result<LineResults, S
 }
 
 fn search(query: &LineQuery, rows: &Rows) -> Result<Vec<LogLine>, QueryError> {
-    let mut expr = parse(&query.text)?;
+    let mut expr = parsed(&query.text)?;
     resolve_in_rows(&mut expr, (query.start, query.end), rows)?;
     let Expr::Log(log) = expr else {
         return Err(QueryError::Internal("the lines of an alert need a log query".into()));

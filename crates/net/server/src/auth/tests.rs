@@ -33,6 +33,7 @@ impl Fixture {
         change(&mut config);
         let (lifecycle, metrics, log) = (Lifecycle::new(), Metrics::default(), LogHandle::detached());
         let parts = ServerParts {
+            limits: skald_config::LimitsHandle::new(skald_limits::LimitsTable::new(Default::default())),
             memory: skald_memory::Memory::unlimited(),
             config: Arc::new(config),
             lifecycle,

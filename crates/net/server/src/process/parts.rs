@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skald_config::Config;
+use skald_config::{Config, LimitsHandle};
 use skald_memory::Memory;
 
 use super::lifecycle::Lifecycle;
@@ -12,6 +12,8 @@ use crate::telemetry::{Metrics, logging::LogHandle};
 pub struct ServerParts {
     /// The effective configuration, shown by `/config`.
     pub config: Arc<Config>,
+    /// The limits of all tenants.
+    pub limits: LimitsHandle,
     /// The lifecycle of the process.
     pub lifecycle: Lifecycle,
     /// The registry behind `/metrics`.

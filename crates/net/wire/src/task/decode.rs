@@ -70,7 +70,11 @@ impl TryFrom<pb::PickTask> for PickTask {
                 Pick::Near { positions: positions.collect(), before, after }
             }
         };
-        Ok(Self { log: message.log.ok_or(DecodeError::UnknownTask)?.into(), pick })
+        Ok(Self {
+            log: message.log.ok_or(DecodeError::UnknownTask)?.into(),
+            pick,
+            context_filters: message.context_filters,
+        })
     }
 }
 

@@ -52,7 +52,7 @@ fn pick(task: PickTask) -> pb::PickTask {
             pick_task::Pick::Near(pb::NearPositions { positions: positions.collect(), before, after })
         }
     };
-    pb::PickTask { log: Some(log(task.log)), pick: Some(pick) }
+    pb::PickTask { log: Some(log(task.log)), pick: Some(pick), context_filters: task.context_filters }
 }
 
 fn metric(task: MetricTask) -> pb::MetricTask {

@@ -4,6 +4,7 @@
 //! only validated.
 //!
 //! A user's selector becomes part of the stored query, and the user sees only requests within that selector.
+//! A request is applied again for good, and must not depend on settings. So its matchers on metadata are stored as filters.
 
 use std::{str::FromStr, sync::Arc, time::Duration};
 
@@ -17,7 +18,7 @@ use axum::{
 use serde::{Deserialize, Serialize};
 use skald_access::Bound;
 use skald_catalog::DeleteRequest;
-use skald_limits::{DeletionMode, Period};
+use skald_limits::{DeletionMode, DemoteLabels, Period};
 use skald_logql::{Expr, anchoring, parse_stored, syntax::ast::Stage};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::{Deletion, check_cost};
@@ -70,26 +71,37 @@ impl Api {
         if bound.is_open() {
             return Ok(requests);
         }
+        let limits = (self.limits)(tenant);
         // Parsing compiles the patterns of a query, which can be slow.
         let visible = self.deletions.workers.run(move |_| {
-            requests.retain(|request| covers(&bound, &request.query));
+            requests.retain(|request| covers(&bound, &request.query, &limits.demote_labels));
             requests
         });
         visible.await.map_err(job_failed)
     }
 }
 
-fn covers(bound: &Bound, query: &str) -> bool {
-    parse_stored(query).is_ok_and(|log| bound.covers(&Expr::Log(log)))
+fn covers(bound: &Bound, query: &str, settings: &DemoteLabels) -> bool {
+    let Ok(mut log) = parse_stored(query) else { return false };
+    // A filter on any other name also passes lines of hidden streams, by their metadata.
+    let filters: Vec<_> = log.leading_filters().filter(|it| settings.tests_metadata(it.name())).cloned().collect();
+    log.matchers.extend(filters);
+    bound.covers(&Expr::Log(log))
+}
+
+/// Replaces the matchers of `query` that test metadata with their filters.
+fn with_metadata_filters(query: String, settings: &DemoteLabels) -> String {
+    let Ok(mut log) = parse_stored(&query) else { return query };
+    if log.move_to_filters(&|name| settings.tests_metadata(name)).is_empty() { query } else { log.to_string() }
 }
 
 /// Restricts `query` to the user's selector `bound`.
-fn restrict_query(query: String, bound: &Bound) -> Result<String, ApiError> {
+fn restrict_query(query: String, bound: &Bound, settings: &DemoteLabels) -> Result<String, ApiError> {
     if bound.is_open() {
         return Ok(query);
     }
     let query = bound.query(&query).map_err(|error| bad_request(error.to_string()))?;
-    if covers(bound, &query) {
+    if covers(bound, &query, settings) {
         return Ok(query);
     }
     let outside = format!("the query asks for streams outside of the user's selector {bound}");
@@ -113,9 +125,11 @@ async fn add(
         .filter(|request| request.tenant == tenant && request.is_pending())
         .map(|request| request.query.clone())
         .collect();
+    let limits = (api.limits)(&tenant);
     let checked = api.deletions.workers.run(move |_| {
         let (from, through) = params.check(now).map_err(bad_request)?;
-        let query = anchoring::widened(&restrict_query(params.query, &bound)?);
+        let query = restrict_query(params.query, &bound, &limits.demote_labels)?;
+        let query = anchoring::widened(&with_metadata_filters(query, &limits.demote_labels));
         check_cost(&query, &pending)
             .map_err(|limit| bad_request(format!("the delete request is too costly: {limit}")))?;
         Ok::<_, ApiError>((query, from, through))
@@ -333,6 +347,20 @@ mod tests {
 
     #[test]
     fn a_stored_request_with_the_name_of_an_alias_stays_visible() {
-        assert!(covers(&Bound::parse("{app=`x`}").unwrap(), "{app=`x`} | __search__!=`y`"));
+        assert!(covers(&Bound::parse("{app=`x`}").unwrap(), "{app=`x`} | __search__!=`y`", &Default::default()));
+    }
+
+    #[test]
+    fn matchers_on_metadata_are_stored_as_filters_that_their_user_may_see() {
+        let settings = DemoteLabels { metadata: vec!["pod".into()], ..DemoteLabels::default() };
+        let bound = Bound::parse(r#"{env="prod", pod!="b"}"#).unwrap();
+        let restricted = restrict_query(r#"{detected_level="debug"} |= "x""#.into(), &bound, &settings).unwrap();
+        let stored = with_metadata_filters(restricted, &settings);
+        assert_eq!(stored, r#"{env="prod"} | detected_level="debug" | pod!="b" |= "x""#);
+        assert!(covers(&bound, &stored, &settings));
+        for other in [r#"{env="prod"}"#, r#"{env="prod"} | drop pod | pod!="b""#, r#"{} | env="prod" | pod!="b""#] {
+            assert!(!covers(&bound, other, &settings), "{other}");
+        }
+        assert_eq!(with_metadata_filters("{ app = `a` }".into(), &settings), "{ app = `a` }");
     }
 }

@@ -9,19 +9,18 @@ async fn stored_rows_and_rejections() {
     const POD: &str = "demote_labels: {names: [pod]}";
     const META: &str = "demote_labels: {metadata: [pod]}";
     const LEVEL: &str = "demote_labels: {metadata: [detected_level]}, discover_log_levels: true";
-    const BOTH: &str = "{a=__demoted__, b=__demoted__} x a=2 b=1 b_extracted=3";
+    const BOTH: &str = "{b=__demoted__} x a=2 b=1 b_extracted=3";
     const OVER: &str = "demote_labels: {over_limit: true}";
     const ONE: &str = "max_label_names_per_series: 1";
     const SHORT: &str = "max_label_value_length: 3";
     // (settings, labels, entry, the stored row or part of the error)
     let cases: &[(&[&str], &str, &str, Result<&str, &str>)] = &[
         (&[POD], "a=1 pod=p", "x", Ok("{a=1, pod=__demoted__} x pod=p")),
-        (&[META], "a=1", "x|pod=q", Ok("{a=1, pod=__demoted__} x pod=q")),
-        (&[META], "a=1", "x", Ok("{a=1, pod=__demoted__} x")),
+        (&[META], "a=1", "x|pod=q", Ok("{a=1} x pod=q")),
+        (&[META], "a=1", "x", Ok("{a=1} x")),
         (&[META], "pod=p", "x|pod=q", Ok("{pod=p} x pod=q")),
-        (&[META, ONE], "a=1", "x|pod=q", Ok("{a=1, pod=__demoted__} x pod=q")),
         (&["demote_labels: {names: [b], metadata: [a, b]}"], "b=1", "x|a=2 b=3", Ok(BOTH)),
-        (&[LEVEL], "a=1", "ERROR", Ok("{a=1, detected_level=__demoted__} ERROR detected_level=error")),
+        (&[LEVEL], "a=1", "ERROR", Ok("{a=1} ERROR detected_level=error")),
         (&[POD], "pod=p", "x|pod=q", Ok("{pod=__demoted__} x pod=p pod_extracted=q")),
         (
             &[POD],

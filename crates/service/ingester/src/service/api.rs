@@ -48,11 +48,12 @@ impl IngesterApi for Ingester {
             let selector = RowSelector::parse(&request)?;
             let found = match &request.labels {
                 Some(labels) => read::labels(&snapshot, selector, labels),
-                None => read::streams(&snapshot, &selector).map(|streams| (Vec::new(), streams)),
+                None => read::streams(&snapshot, &selector)
+                    .map(|streams| pb::StreamsResponse { streams, ..Default::default() }),
             };
-            let (labels, streams) = found.map_err(|e| RpcError::Internal(e.to_string()))?;
+            let found = found.map_err(|e| RpcError::Internal(e.to_string()))?;
             let reliance = Some((&snapshot.reliance).into());
-            Ok(pb::StreamsResponse { need: Some((&snapshot.need).into()), streams, labels, reliance })
+            Ok(pb::StreamsResponse { need: Some((&snapshot.need).into()), reliance, ..found })
         };
         read::on_worker(&self.workers, find).await
     }

@@ -85,6 +85,9 @@ fn compile(attempt: &Attempt, task: LeafTask, limit: SeriesLimit) -> Result<Opti
     };
     let mut evaluator = evaluator?.with_budget(&attempt.budget);
     evaluator.set_now(attempt.now);
+    if task.without_metadata {
+        evaluator.ignore_metadata();
+    }
     let scans = selectors::scans(attempt, evaluator.needs(), &task, &streams);
     // Even without scans there may be a result, as for `absent_over_time`.
     Ok(Some(MetricQuery { evaluator, scans, limit }))

@@ -18,13 +18,16 @@ pub(crate) async fn pick(attempt: &Arc<Attempt>, task: &PickTask) -> Result<pb::
     run_phases(attempt, task.clone(), compile, read, finish).await
 }
 
-fn compile(attempt: &Attempt, PickTask { log, pick }: PickTask) -> Result<Option<(Scope, Picker)>, Failure> {
+fn compile(attempt: &Attempt, task: PickTask) -> Result<Option<(Scope, Picker)>, Failure> {
+    let PickTask { log, pick, context_filters } = task;
+    let filters = skald_logql::parse_log_task(&format!("{{}}{context_filters}"))?.stages;
     let expr = skald_logql::parse_log_task(&log.query)?;
     let Some(scope) = Scope::of_rows(attempt, Arc::new(expr.clone()), log.range) else { return Ok(None) };
     let (start, end) = scope.range();
     let limit = usize::try_from(log.limit).unwrap_or(usize::MAX);
     let params = LogParams { start, end, direction: log.direction, limit, interval_ns: 0 };
-    let picker = Picker::with_optimizations(expr, pick, params, attempt.now, &attempt.budget, attempt.optimizations())?;
+    let picker =
+        Picker::with_optimizations(expr, pick, filters, params, attempt.now, &attempt.budget, attempt.optimizations())?;
     // The picker may also need rows that the filters drop.
     let scope = Scope::of_rows(attempt, Arc::new(picker.query().clone()), (start, end));
     Ok(scope.map(|scope| (scope, picker)))

@@ -6,12 +6,13 @@ use skald_model::{DEMOTED_VALUE, Labels};
 use skald_planner::Size;
 use skald_server::TimeSlice;
 use skald_wire::{
-    labels_to_bytes, pb,
+    labels_to_bytes, pb, stream_hash,
     task::{Listing, StreamsTask},
 };
 
-use super::{counts::counts, run_phases};
+use super::{counts::counts, filtered_streams, run_phases};
 use crate::{
+    cpu::Compute,
     error::Failure,
     snapshot::{Attempt, FoundStreams, Scope, Snapshot, StreamList},
 };
@@ -24,10 +25,45 @@ struct StreamsQuery {
 
 /// Runs a streams task.
 pub(crate) async fn streams(attempt: &Arc<Attempt>, task: &StreamsTask) -> Result<pb::StreamsOutcome, Failure> {
+    if !task.selector.ends_with('}') && has_filters(attempt, task).await? {
+        return filtered(attempt, task).await;
+    }
     if matches!(task.listing, Listing::Counts | Listing::Totals) {
         return counts(attempt, task).await;
     }
     run_phases(attempt, task.clone(), compile, read, finish).await
+}
+
+/// Returns whether the selector of `task` has filters on metadata, and no other stage.
+async fn has_filters(attempt: &Arc<Attempt>, task: &StreamsTask) -> Result<bool, Failure> {
+    let selector = task.selector.clone();
+    let job = attempt.compute(move |_, _| {
+        let log = skald_logql::parse_log_task(&selector)?;
+        Ok(!log.stages.is_empty() && log.leading_filters().count() == log.stages.len())
+    });
+    job.await
+}
+
+/// Lists the streams with lines that pass the filters of `task`.
+async fn filtered(attempt: &Arc<Attempt>, task: &StreamsTask) -> Result<pb::StreamsOutcome, Failure> {
+    let (sizes, listing) = (filtered_streams::sizes(attempt, task).await?, task.listing.clone());
+    let job = attempt.compute(move |attempt, time_slice| {
+        if listing == Listing::Totals {
+            let mut totals = pb::StreamTotals::default();
+            for (labels, size) in &sizes {
+                totals.hashes.push(stream_hash(labels.iter()));
+                (totals.rows, totals.bytes) = (totals.rows + size.rows, totals.bytes + size.bytes);
+            }
+            let totals = (!sizes.is_empty()).then_some(totals);
+            return Ok(pb::StreamsOutcome { totals, chunks: sizes.len() as u64, ..Default::default() });
+        }
+        let mut found = FoundStreams::new(&listing);
+        for (labels, size) in sizes {
+            found.add(&labels, None, size);
+        }
+        finish(attempt, found, time_slice)
+    });
+    job.await
 }
 
 fn compile(attempt: &Attempt, task: StreamsTask) -> Result<Option<StreamsQuery>, Failure> {
@@ -43,13 +79,13 @@ async fn read(attempt: Arc<Attempt>, StreamsQuery { scope, task }: StreamsQuery)
 
 fn finish(_: &Attempt, found: FoundStreams, _: &TimeSlice) -> Result<pb::StreamsOutcome, Failure> {
     let (uses, chunks, by) = match found {
-        FoundStreams::Labels { name, texts } => {
+        FoundStreams::Labels { name, texts, may_be_metadata } => {
             let mut labels = texts.into_sorted();
             // Values beyond the limit of a listing arrive as the placeholder.
             let count = labels.len();
             labels.retain(|text| name.is_empty() || text != DEMOTED_VALUE);
             let is_cut = labels.len() < count;
-            return Ok(pb::StreamsOutcome { labels, is_cut, ..Default::default() });
+            return Ok(pb::StreamsOutcome { labels, is_cut, has_all_values: !may_be_metadata, ..Default::default() });
         }
         FoundStreams::AllValues(all) => {
             let values = all

@@ -102,10 +102,12 @@ impl TailParams {
         Ok(self)
     }
 
-    /// Restricts the query to a user's `bound`.
-    pub(super) fn within(mut self, bound: &Bound) -> Self {
-        if !bound.is_open() {
-            bound.apply_to(&mut self.expr);
+    /// Restricts the query to a user's `bound`, and turns its matchers on metadata into filters.
+    pub(super) fn within(mut self, bound: &Bound, limits: &Limits) -> Self {
+        let written = self.expr.clone();
+        bound.apply_to(&mut self.expr);
+        self.expr.test_metadata(&|name| limits.demote_labels.tests_metadata(name));
+        if self.expr != written {
             self.query = self.expr.to_string();
         }
         self

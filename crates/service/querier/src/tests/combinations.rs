@@ -75,6 +75,13 @@ impl Tally {
             let plain = query.run(&layouts[0].1, Optimizations::Off).await;
             queries.push((query, plain));
         }
+        for [sent, filter] in Query::on_metadata(&data.visible, &mut Random::new(seed)) {
+            let plain = sent.run(&layouts[1].1, Optimizations::Off).await;
+            if let Some(difference) = filter.reference(&data.visible, false).difference(&plain) {
+                self.failures.push(format!("seed {seed}: {sent}\ndiffers from {filter}\n{difference}"));
+            }
+            queries.push((sent, plain));
+        }
         let logs = queries.iter().filter_map(|(query, _)| match query {
             Query::Log(request, log) => Some((request, log.clone())),
             Query::Metric(..) => None,

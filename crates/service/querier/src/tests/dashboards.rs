@@ -95,7 +95,7 @@ async fn a_line_that_is_cut_after_its_address_passes_ip_in_every_kind_of_query()
     let stages = "| json | a=ip(`10.0.0.1`)";
     let log = pb::LogTask { query: format!("{{app=`a`}} {stages}"), ..log_task(false, 5) };
     assert_eq!(lines(&world, log.clone()).await.len(), 2);
-    let top = Task::Pick(pb::PickTask { log: Some(log), pick: Some(Pick::Largest("n".into())) });
+    let top = Task::Pick(pb::PickTask { log: Some(log), pick: Some(Pick::Largest("n".into())), ..Default::default() });
     assert_eq!(shown_of(world.run(top).await).len(), 2);
     // Where its error would fail the query, the parser stops before it.
     for (errors, expect) in [("| drop __error__", "2"), ("| __error__=``", "1"), ("", "1")] {

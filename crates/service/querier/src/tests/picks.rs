@@ -18,7 +18,7 @@ async fn picks_see_each_row_once_with_its_arrival() {
         ("|= `n=30`", Pick::Near(pb::NearPositions { positions: vec![position], before: 2, after: 9 }), 28..40),
     ] {
         let log = Some(pb::LogTask { query: format!("{{app=`a`}} {stages}"), ..log_task(false, 8) });
-        let outcome = world.run(Task::Pick(pb::PickTask { log, pick: Some(pick) })).await;
+        let outcome = world.run(Task::Pick(pb::PickTask { log, pick: Some(pick), ..Default::default() })).await;
         let Outcome::Log(outcome) = outcome else { panic!("not a log outcome: {outcome:?}") };
         let entries = LogEntries::decode(&outcome.entries).unwrap();
         let lines: Vec<_> = entries.iter().map(|entry| String::from_utf8_lossy(entry.line())).collect();

@@ -56,7 +56,7 @@ fn tasks() -> Vec<Task> {
         let pick = Some(pb::pick_task::Pick::Largest("n".into()));
         tasks.extend([
             Task::Log(log(stages)),
-            Task::Pick(pb::PickTask { log: Some(log(&format!("{stages} | logfmt"))), pick }),
+            Task::Pick(pb::PickTask { log: Some(log(&format!("{stages} | logfmt"))), pick, ..Default::default() }),
             metric(&format!("sum(count_over_time(X {stages} [4h]))")),
             metric(&format!("sum by (pod) (bytes_over_time(X {stages} [4h]))")),
             metric(&format!("max by (status) (max_over_time(X {stages} | logfmt | unwrap n [4h]))")),

@@ -16,7 +16,7 @@ use skald_usage::Meter;
 use skald_wire::{
     RpcError,
     pb::{self, task_outcome::Outcome},
-    task::Task,
+    task::{LeafTask, Task},
 };
 
 use super::{
@@ -41,6 +41,12 @@ const NO_SCHEDULER: &str = "no query scheduler is connected; is one running, and
 
 /// Error message for a task that ran with optimisations although they were switched off.
 const STILL_OPTIMIZED: &str = "X-Skald-No-Optimizations needs all queriers and schedulers to be upgraded";
+
+/// Error message for a volume that was counted without its filters.
+const FILTERS_IGNORED: &str = "a volume with a matcher on structured metadata needs all queriers to be upgraded";
+
+/// The first [version](skald_logql::SEMANTICS_VERSION) in which the filters of a volume see metadata.
+const FILTERED_VOLUMES_VERSION: u32 = 9;
 
 /// Interval for polling the list of schedulers.
 const SCHEDULER_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -99,12 +105,13 @@ impl Dispatcher {
     ///
     /// # Errors
     /// If the task fails or cannot be run.
-    pub(crate) async fn run<T: TaskKind>(&self, request: &RequestContext, task: T) -> Result<Done<T>, QueryError> {
+    pub(crate) async fn run<T: TaskKind>(&self, request: &RequestContext, mut task: T) -> Result<Done<T>, QueryError> {
         let sources = request.scope.sources();
         if let [only] = sources
             && !request.scope.is_multi_tenant()
         {
-            return match only.bound.is_open() {
+            let is_as_written = only.bound.is_open() && !task.query_mut().is_some_and(|it| only.may_test_metadata(it));
+            return match is_as_written {
                 true => self.send(request, only, task).await,
                 false => self.run_for(request, 0, task).await?.map(|(_, done)| done).ok_or_else(unexpected_outcome),
             };
@@ -131,14 +138,18 @@ impl Dispatcher {
         number: usize,
         mut task: T,
     ) -> Result<Option<(Option<Arc<Rewritten>>, Done<T>)>, QueryError> {
-        let mut query = None;
+        let (source, mut query) = (&request.scope.sources()[number], None);
         if let Some(text) = task.query_mut() {
             let (scope, original) = (request.scope.clone(), std::mem::take(text));
-            let Some(rewritten) = self.work(move || scope.rewrite(number, &original)).await? else { return Ok(None) };
+            let rewritten = match source.rewritten(&original) {
+                Some(known) => known,
+                None => self.work(move || scope.rewrite(number, &original)).await?,
+            };
+            let Some(rewritten) = rewritten else { return Ok(None) };
             text.clone_from(&rewritten.text);
             query = Some(rewritten);
         }
-        let source = &request.scope.sources()[number];
+        source.bound.on_metadata(source.settings()).for_each(|filter| task.restrict_context(filter));
         let (outcome, mut stats) = self.send(request, source, task).await?;
         query.iter().for_each(|query| query.restore(&mut stats));
         Ok(Some((query, (outcome, stats))))
@@ -237,6 +248,9 @@ impl Dispatcher {
             let checked = match is_misread {
                 // As a server error, it sends the task to another querier.
                 true => Err(QueryError::new(503, old_queriers::NOT_UPGRADED)),
+                false if response.as_ref().is_ok_and(|outcome| ignores_filters(outcome, task)) => {
+                    Err(QueryError::new(503, FILTERS_IGNORED))
+                }
                 false => check_response(request, tenant, response),
             };
             let error = match checked {
@@ -322,6 +336,15 @@ fn to_message(
         no_optimizations: request.optimizations.are_off(),
         history_before_ns,
     })
+}
+
+/// Returns whether `response` is a volume whose filters saw no metadata. They may be a user's selector.
+fn ignores_filters(response: &pb::TaskOutcome, task: &impl TaskKind) -> bool {
+    if response.semantics_version >= FILTERED_VOLUMES_VERSION || !matches!(response.outcome, Some(Outcome::Metric(_))) {
+        return false;
+    }
+    let (Task::Metric(metric) | Task::Leaf(LeafTask { metric, .. })) = task.clone().into_task() else { return false };
+    metric.without_metadata && metric.query.contains("} | ")
 }
 
 /// Separates a successful outcome from transport and task errors, and notes the state that it has read.

@@ -79,7 +79,7 @@ pub(crate) fn streams(
     listing: &Listing,
     parts: Vec<TenantOutput<pb::StreamsOutcome>>,
 ) -> Result<pb::StreamsOutcome, QueryError> {
-    let mut sum = pb::StreamsOutcome::default();
+    let mut sum = pb::StreamsOutcome { has_all_values: true, ..Default::default() };
     for (query, outcome) in parts {
         add_streams(&mut sum, listing, label_of(&query)?, outcome)?;
     }
@@ -131,6 +131,7 @@ fn add_streams(
 ) -> Result<(), QueryError> {
     sum.chunks += more.chunks;
     sum.is_cut |= more.is_cut;
+    sum.has_all_values &= more.has_all_values;
     if *listing == Listing::Totals {
         let more = totals::of_tenant(label.value.as_deref().unwrap_or_default(), more);
         totals::add(sum.totals.get_or_insert_default(), more);

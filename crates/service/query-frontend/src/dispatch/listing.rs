@@ -93,12 +93,13 @@ pub(crate) async fn run_listing(
 
 /// Joins the outcomes of different times. Labels, values and hashes may repeat.
 fn added_up(outcomes: impl Iterator<Item = Limited<pb::StreamsOutcome>>) -> Result<pb::StreamsOutcome, QueryError> {
-    let mut all = pb::StreamsOutcome::default();
+    let mut all = pb::StreamsOutcome { has_all_values: true, ..Default::default() };
     let mut streams = BTreeMap::new();
     for outcome in outcomes {
         let outcome = outcome.complete()?;
         all.chunks += outcome.chunks;
         all.is_cut |= outcome.is_cut;
+        all.has_all_values &= outcome.has_all_values;
         all.labels.extend(outcome.labels);
         all.values.extend(outcome.values);
         if let Some(more) = outcome.totals {

@@ -1,5 +1,6 @@
 //! The kinds of task, each with the type of its output.
 
+use skald_logql::Matcher;
 use skald_wire::{
     pb,
     task::{FreshnessTask, LeafTask, LogTask, MetricTask, PickTask, StreamsTask, SurveyTask, Task},
@@ -19,6 +20,9 @@ pub(crate) trait TaskKind: Clone + Send + Sync + 'static {
 
     /// Returns the task's LogQL, or `None` if it selects no streams.
     fn query_mut(&mut self) -> Option<&mut String>;
+
+    /// Applies a filter to the lines that the task returns although they do not pass the stages of its query.
+    fn restrict_context(&mut self, _filter: &Matcher) {}
 
     /// Returns the task to run for each tenant of a multi-tenant request.
     fn per_tenant(&self) -> Self {
@@ -54,6 +58,10 @@ impl TaskKind for PickTask {
 
     fn query_mut(&mut self) -> Option<&mut String> {
         Some(&mut self.log.query)
+    }
+
+    fn restrict_context(&mut self, filter: &Matcher) {
+        self.context_filters += &format!(" | {filter}");
     }
 
     fn join(&self, parts: Vec<TenantOutput<Self::Output>>) -> Result<Self::Output, QueryError> {

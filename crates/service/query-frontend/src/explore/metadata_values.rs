@@ -1,4 +1,4 @@
-//! The values of structured metadata under one name, for Grafana's variables.
+//! The values of structured metadata or of a parsed field under one name, for Grafana's variables.
 //!
 //! No index has these values, except for the level. They come from the query `sum by (NAME) (count_over_time(…))`, which reads
 //! only that column, and takes counts from the indexes wherever a section lacks the name. Like any query it respects users'
@@ -12,13 +12,13 @@ use std::{collections::BTreeSet, num::NonZeroU64};
 use futures::future::try_join_all;
 use skald_logql::{demoted::Listing, nameable};
 use skald_model::{Direction, ErrorCode, StreamRange, TimeRange, WINDOW_NS};
-use skald_wire::task::{LeafTask, MetricTask, TooLarge, requested_range};
+use skald_wire::task::{LeafTask, MetricTask, TooLarge};
 
 use crate::{
     dispatch::{Dispatcher, Limited, split},
     error::QueryError,
     merge::label_set,
-    request::{RequestContext, StreamsRequest},
+    request::RequestContext,
 };
 
 /// Most values in a list, of metadata as of demoted labels.
@@ -52,18 +52,18 @@ pub(super) fn too_many_values(name: &str) -> String {
     format!("{name} has more than {VALUES_MAX} values, and the list is cut; select fewer streams or a shorter range")
 }
 
-/// Returns the sorted values of the metadata `name` in the selected streams, and a warning if the list was cut.
-pub(super) async fn list_metadata_values(
+/// Returns the sorted values of `name` in the lines of the log query `selector`, and a warning if the list was cut. Its stages
+/// must leave no errors.
+pub(crate) async fn list_values_in_lines(
     dispatcher: &Dispatcher,
     request: &RequestContext,
-    parameters: &StreamsRequest,
+    selector: &str,
+    range: TimeRange,
     name: &str,
 ) -> Result<(Vec<String>, Option<String>), QueryError> {
     let request = &RequestContext { task_memory_max: TASK_MEMORY_MAX, ..request.clone() };
-    let range = requested_range(parameters.start_ns, parameters.end_ns);
     // The newest part is the last.
     let mut unread = vec![Part { range, streams: StreamRange::all(), has_read_limit: true }];
-    let selector = parameters.selectors.first().map_or("{}", String::as_str);
     let (mut values, mut tasks, mut at_once) = (BTreeSet::new(), 0, 1);
     while !unread.is_empty() && tasks < TASKS_MAX && values.len() <= VALUES_MAX {
         let parts = unread.split_off(unread.len().saturating_sub(at_once));

@@ -15,8 +15,9 @@ use skald_logql::{
 };
 use skald_logql_engine::LogEntries;
 use skald_model::Direction;
+use skald_wire::task::requested_range;
 
-use super::streams::list_labels;
+use super::{MetadataHint, streams::list_labels};
 use crate::{
     dispatch::split::DAY_NS,
     engine::Engine,
@@ -112,8 +113,15 @@ impl<'a> Inquiry<'a> {
     }
 
     async fn of_log(self, log: &LogExpr) -> Result<Option<Reason>, QueryError> {
+        // Matchers on metadata are explained as the filters that they stand for.
+        let log = &mut log.clone();
+        log.move_to_filters(&|name| self.request.scope.tests_metadata(name));
         let selector = LogExpr { matchers: log.matchers.clone(), stages: Vec::new() };
         if self.is_empty(&selector).await? {
+            let range = requested_range(self.start_ns, self.end_ns);
+            if let Some(hint) = MetadataHint::find(&self.engine.dispatcher, self.request, log, range).await {
+                return Ok(Some(Reason::is_metadata(&hint)));
+            }
             return self.of_selector(&selector).await.map(Some);
         }
         let conditions = conditions::of(log, CONDITIONS_MAX);

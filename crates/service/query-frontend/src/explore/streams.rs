@@ -1,11 +1,12 @@
 //! Requests that read mostly indexes: streams, labels and their totals.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
+use skald_logql::{MatchOp, Matcher, nameable};
 use skald_model::{LabelTexts, Labels, is_label_name};
 use skald_wire::task::{Listing, StreamsTask, requested_range};
 
-use super::metadata_values::{list_metadata_values, too_many_values};
+use super::metadata_values::{list_values_in_lines, too_many_values};
 use crate::{
     dispatch::{Dispatcher, IndexStats, check_size, run_listings},
     error::QueryError,
@@ -85,41 +86,60 @@ pub(crate) async fn list_labels(
     parameters: &StreamsRequest,
     name: &str,
 ) -> Result<Vec<String>, QueryError> {
-    Ok(list_labels_with_warning(dispatcher, request, parameters, name).await?.0)
+    Ok(list_in_indexes(dispatcher, request, parameters, name).await?.texts)
 }
 
-/// Like [`list_labels`]. If no stream has the label, returns the values of the structured metadata of that name. A list that
-/// was cut comes with a warning.
+/// Like [`list_labels`], with the values of the structured metadata of that name in the streams that lack the label. A list
+/// that was cut comes with a warning.
 pub(crate) async fn list_labels_or_metadata(
     dispatcher: &Dispatcher,
     request: &RequestContext,
     parameters: &StreamsRequest,
     name: &str,
 ) -> Result<(Vec<String>, Option<String>), QueryError> {
-    // Only the answers of all tasks and tenants together show that no stream has the label.
-    let listed = list_labels_with_warning(dispatcher, request, parameters, name).await?;
+    let Listed { texts, is_cut, has_all_values } = list_in_indexes(dispatcher, request, parameters, name).await?;
     let may_be_metadata = is_label_name(name) && !name.starts_with("__") && request.limits.list_metadata_values;
-    if may_be_metadata && listed.0.is_empty() {
-        return list_metadata_values(dispatcher, request, parameters, name).await;
+    if has_all_values || is_cut || !may_be_metadata {
+        return Ok((texts, is_cut.then(|| too_many_values(name))));
     }
-    Ok(listed)
+    let selector = parameters.selectors.first().map_or("{}", String::as_str).to_owned();
+    // If matchers test this metadata, this one would select the lines without it.
+    let lacks_label = Matcher::new(name, MatchOp::Eq, "").ok().filter(|_| !request.scope.tests_metadata(name));
+    let query = dispatcher.work(move || {
+        let mut log = skald_logql::parse_log_selector_allow_empty(&selector)?;
+        // No selector can name a keyword.
+        log.matchers.extend(lacks_label.filter(|matcher| nameable(matcher.name()).1.is_none()));
+        Ok(log.to_string())
+    });
+    let range = requested_range(parameters.start_ns, parameters.end_ns);
+    let (more, warning) = list_values_in_lines(dispatcher, request, &query.await?, range, name).await?;
+    dispatcher.work(move || Ok((Vec::from_iter(BTreeSet::from_iter(texts.into_iter().chain(more))), warning))).await
 }
 
-async fn list_labels_with_warning(
+/// Label names or values from indexes. The flags are those of [`skald_wire::pb::StreamsOutcome`].
+struct Listed {
+    /// Sorted.
+    texts: Vec<String>,
+    is_cut: bool,
+    has_all_values: bool,
+}
+
+async fn list_in_indexes(
     dispatcher: &Dispatcher,
     request: &RequestContext,
     parameters: &StreamsRequest,
     name: &str,
-) -> Result<(Vec<String>, Option<String>), QueryError> {
+) -> Result<Listed, QueryError> {
     let outcomes = run_listings(dispatcher, request, selections(parameters, &Listing::labels(name.to_owned()))).await?;
-    let warning = outcomes.iter().any(|outcome| outcome.is_cut).then(|| too_many_values(name));
+    let is_cut = outcomes.iter().any(|outcome| outcome.is_cut);
+    let has_all_values = outcomes.iter().all(|outcome| outcome.has_all_values);
     let mut texts = LabelTexts::of(name);
     dispatcher
         .work(move || {
             for outcome in outcomes {
                 outcome.labels.iter().for_each(|text| texts.add_text(text));
             }
-            Ok((texts.into_sorted(), warning))
+            Ok(Listed { texts: texts.into_sorted(), is_cut, has_all_values })
         })
         .await
 }

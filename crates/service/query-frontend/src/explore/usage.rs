@@ -8,9 +8,8 @@ use std::{
 };
 
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_access::Bound;
 use skald_http_formats::params::{self, Params};
-use skald_logql::Budget;
+use skald_logql::{Budget, MatchOp, Matcher};
 use skald_model::{Labels, TenantId, Timestamp, is_label_name};
 use skald_usage::{DAY_HOURS, Grouping, HOUR_NS, Report, Selection, Summary, Table};
 use skald_wire::{
@@ -89,16 +88,15 @@ pub(crate) async fn report_usage(
     let selections = engine.dispatcher.work(move || selections(&scope, &selector)).await?;
     let mut recorded = read_recorded(engine, &grouping, Some(selections.clone()), &request.memory).await?;
     let mut oldest_ns = Vec::new();
-    for (tenant, selection) in selections {
-        if selection.hides_streams {
-            continue;
-        }
+    for source in request.scope.sources() {
+        let tenant = &source.tenant;
+        let Some(selection) = selections.get(tenant).filter(|selection| !selection.hides_streams) else { continue };
         let all_times = pb::StoredRequest { tenant: tenant.to_string(), ..Default::default() };
         let all_times = recorded.gateway.stored(all_times).await?;
         oldest_ns.extend(all_times.first().and_then(|stored| stored.oldest_ns));
         let mut names: BTreeSet<String> = grouping.by.iter().cloned().collect();
         names.extend(selection.matchers.iter().map(|matcher| matcher.name().to_owned()));
-        let request = RequestContext { scope: Scope::new(vec![(tenant.clone(), Bound::default())]), ..request.clone() };
+        let request = RequestContext { scope: source.unbounded(), ..request.clone() };
         let mut ranges = vec![grouping.hours.clone()];
         while let Some(hours) = ranges.pop() {
             let Some(stored) = recorded.gateway.stored(stored_request(tenant.as_str(), &hours)).await?.pop() else {
@@ -245,7 +243,13 @@ fn selections(scope: &Scope, selector: &str) -> Result<Selections, QueryError> {
     let mut selections = Selections::new();
     for (index, source) in scope.sources().iter().enumerate() {
         let Some(rewritten) = scope.rewrite(index, selector)? else { continue };
-        let matchers = skald_logql::parse_log_selector_allow_empty(&rewritten.text)?.matchers;
+        let log = skald_logql::parse_log_task(&rewritten.text)?;
+        let mut matchers = log.matchers.clone();
+        // Usage is kept by stream. As for a demoted label, a stream is left out if the metadata of its lines would decide.
+        for filter in log.leading_filters() {
+            matchers
+                .extend([filter.clone(), Matcher::new(filter.name(), MatchOp::Ne, "").map_err(QueryError::internal)?]);
+        }
         selections.insert(source.tenant.clone(), Selection { matchers, hides_streams: !source.bound.is_open() });
     }
     Ok(selections)

@@ -18,7 +18,7 @@ use crate::{
     error::QueryError,
     merge::Stats,
     metric_query::largest,
-    request::{RequestContext, StreamsRequest, check},
+    request::{RequestContext, Scope, StreamsRequest, check},
 };
 
 use explore::{contrast, detected_labels, fields, index_stats, labels, patterns, streams, volume};
@@ -65,8 +65,7 @@ pub(crate) struct Call {
 
 /// The parts of a request that its explanation depends on.
 struct ExplainRequest {
-    /// The selectors that restrict the user.
-    bounds: Vec<String>,
+    scope: Scope,
     optimizations: Optimizations,
 }
 
@@ -74,7 +73,7 @@ impl Call {
     /// Returns the settings of the explanation if the request has `explain=true`.
     fn explain_request(&self) -> Option<ExplainRequest> {
         (self.params.get("explain") == "true")
-            .then(|| ExplainRequest { bounds: self.request.scope.bounds(), optimizations: self.request.optimizations })
+            .then(|| ExplainRequest { scope: self.request.scope.clone(), optimizations: self.request.optimizations })
     }
 
     /// Returns the statistics and warnings for the client of a result with the log lines `returned`.

@@ -94,7 +94,7 @@ pub(crate) fn router(shared: Arc<RouteState>) -> Router {
 fn read(endpoint: Endpoint) -> MethodRouter<Arc<RouteState>> {
     let handler = move |State(shared): App, Tenants(tenants): Tenants, request: HttpRequest<Body>| {
         let endpoint = endpoint.clone();
-        async move { serve(shared, scope(tenants, &request), endpoint, request).await }
+        async move { serve(shared, tenants, endpoint, request).await }
     };
     get(handler.clone()).post(handler)
 }
@@ -104,17 +104,28 @@ fn read_named(endpoint: fn(String) -> Endpoint) -> MethodRouter<Arc<RouteState>>
                         Tenants(tenants): Tenants,
                         Path(name): Path<String>,
                         request: HttpRequest<Body>| async move {
-        serve(shared, scope(tenants, &request), endpoint(name), request).await
+        serve(shared, tenants, endpoint(name), request).await
     };
     get(handler).post(handler)
 }
 
-fn scope(tenants: Vec<(TenantId, Bound)>, request: &HttpRequest<Body>) -> Scope {
+fn scope(tenants: Vec<(TenantId, Bound)>, limits: &LimitsHandle, request: &HttpRequest<Body>) -> Scope {
+    let limits = |tenant: &TenantId| limits.for_tenant(tenant);
     // A dashboard for all tenants selects and groups by the tenant's label, also when its user may read only one.
-    if request.extensions().get::<AllTenants>().is_some() { Scope::labelled(tenants) } else { Scope::new(tenants) }
+    if request.extensions().get::<AllTenants>().is_some() {
+        Scope::labelled(tenants, limits)
+    } else {
+        Scope::new(tenants, limits)
+    }
 }
 
-async fn serve(shared: Arc<RouteState>, scope: Scope, endpoint: Endpoint, request: HttpRequest<Body>) -> Response {
+async fn serve(
+    shared: Arc<RouteState>,
+    tenants: Vec<(TenantId, Bound)>,
+    endpoint: Endpoint,
+    request: HttpRequest<Body>,
+) -> Response {
+    let scope = scope(tenants, &shared.limits, &request);
     let optimizations = match optimizations(request.headers()) {
         Ok(optimizations) => optimizations,
         Err(error) => return rejection(error).into_response(),
@@ -151,7 +162,7 @@ async fn serve_inner(
     let params = params(&parts.method, &parts.headers, parts.uri.query(), body).await?;
     let audit = parts.extensions.get::<Audit>().cloned().unwrap_or_default();
     audit.note(params.iter());
-    let mut limits = scope.limits(&shared.limits);
+    let mut limits = scope.limits();
     let caller = Arc::new(Caller::of(&parts, &scope, &shared.rulers, &mut limits)?);
     let query_timeout = limits.query_timeout;
     let timeout = query_timeout.duration();
@@ -192,7 +203,7 @@ async fn serve_inner(
     };
     let tenant = scope.name();
     let user = parts.extensions.get::<Arc<User>>().map(|user| user.name());
-    shared.metadata_bounds.check(user.unwrap_or_default(), &scope, &shared.limits);
+    shared.metadata_bounds.check(user.unwrap_or_default(), &scope);
     let bytes_read = Arc::clone(&call.request.bytes_read);
     let listed = shared.running.list(&tenant, user, parts.uri.path(), call.params.get("query"), &bytes_read);
     let slow_after = shared.log_queries_longer_than;

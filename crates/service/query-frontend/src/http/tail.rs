@@ -24,11 +24,12 @@ use axum::{
 use futures::{SinkExt, StreamExt};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use skald_access::Bound;
+use skald_config::LimitsHandle;
 use skald_http_formats::params::Params;
 use skald_logql::{
     LogExpr,
     rollout::{OWN_NAMES_GUARD, may_need_own_names},
-    syntax::may_have_alias,
+    syntax::{ast::Stage, may_have_alias},
 };
 use skald_memory::{Memory, Owner, Part};
 use skald_server::{
@@ -86,6 +87,7 @@ type Querier = WebSocketStream<Box<dyn Duplex>>;
 pub(crate) struct TailProxy {
     /// `ws://host:port/prefix`, or `wss://`; `None`: nothing is configured.
     queriers: Option<String>,
+    limits: LimitsHandle,
     dialer: Dialer,
     workers: Workers,
     memory: Memory,
@@ -95,9 +97,17 @@ pub(crate) struct TailProxy {
 
 impl TailProxy {
     /// Creates a proxy. `url` is the value of `frontend.tail_proxy_url`.
-    pub(crate) fn new(url: &str, dialer: Dialer, workers: Workers, memory: Memory) -> Self {
+    pub(crate) fn new(url: &str, limits: LimitsHandle, dialer: Dialer, workers: Workers, memory: Memory) -> Self {
         let queriers = url.strip_prefix("http").map(|rest| format!("ws{}", rest.trim_end_matches('/')));
-        Self { queriers, dialer, workers, memory, shutdown: CancellationToken::new(), tails: TaskTracker::new() }
+        Self {
+            queriers,
+            limits,
+            dialer,
+            workers,
+            memory,
+            shutdown: CancellationToken::new(),
+            tails: TaskTracker::new(),
+        }
     }
 
     /// Ends all tails and rejects new ones.
@@ -134,7 +144,9 @@ async fn tail(
     if proxy.shutdown.is_cancelled() {
         return ApiError::query(StatusCode::SERVICE_UNAVAILABLE, "server is shutting down").into_response();
     }
-    let Forwarded { path, is_guarded } = match bounded_path(&proxy.workers, uri, bound).await {
+    let filters =
+        bound.on_metadata(&proxy.limits.for_tenant(&tenant).demote_labels).cloned().map(Stage::from).collect();
+    let Forwarded { path, is_guarded } = match bounded_path(&proxy.workers, uri, bound, filters).await {
         Ok(path) => path,
         Err(reason) => return ApiError::query(StatusCode::BAD_REQUEST, reason).into_response(),
     };
@@ -172,15 +184,19 @@ impl Forwarded {
 }
 
 /// Returns the request for the querier. The bound is added to the query and its aliases are expanded,
-/// so that any querier version reads it alike, or refuses it.
-async fn bounded_path(workers: &Workers, uri: Uri, bound: Bound) -> Result<Forwarded, String> {
+/// so that any querier version reads it alike, or refuses it. `filters` are those of the bound's matchers on metadata. The
+/// matchers stay, because the querier checks the selector.
+async fn bounded_path(workers: &Workers, uri: Uri, bound: Bound, filters: Vec<Stage>) -> Result<Forwarded, String> {
     let params = Params::parse("", uri.query().unwrap_or(""))?;
     let is_as_written = bound.is_open() && !may_have_alias(params.get("query"));
     if is_as_written && !may_need_own_names(params.get("query")) {
         return Ok(Forwarded::unchanged(&uri));
     }
     let rewriting = workers.run(move |_| match skald_logql::parse_log_selector(params.get("query")) {
-        Ok(expr) if !is_as_written || expr.needs_own_names() => Ok(rewrite_path(&uri, &params, expr, &bound)),
+        Ok(mut expr) if !is_as_written || expr.needs_own_names() => {
+            expr.stages.splice(..0, filters);
+            Ok(rewrite_path(&uri, &params, expr, &bound))
+        }
         Err(error) if !is_as_written => Err(error.with_hint(params.get("query")).to_string()),
         _ => Ok(Forwarded::unchanged(&uri)),
     });

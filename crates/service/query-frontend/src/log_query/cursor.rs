@@ -195,7 +195,7 @@ async fn add_instant(
         expr.matchers.push(Matcher::new(TENANT, MatchOp::Eq, source.tenant.as_str()).map_err(QueryError::internal)?);
     }
     let log = LogTask { query: expr.to_string(), ..task_for(instant, time_range_ns(time_ns, time_ns)) };
-    let task = PickTask { log, pick: Pick::HashedFrom(from.hash) };
+    let task = PickTask { log, pick: Pick::HashedFrom(from.hash), context_filters: String::new() };
     let (outcome, cost) = dispatcher.run(request, task).await?;
     page.stats.add(&cost);
     let next = match outcome.next_hash {

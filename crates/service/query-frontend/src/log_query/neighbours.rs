@@ -1,7 +1,7 @@
 //! `| context`: the lines before and after each match in its stream.
 //!
 //! They are searched in a window around the matches, which widens for those that still lack some. `search` has the
-//! pure part.
+//! pure part. Neighbours skip the filters of the query, except for the user's selector and the pod.
 
 mod search;
 
@@ -25,7 +25,9 @@ pub(crate) async fn add_context(
     lines: [u32; 2],
     page: &mut Page,
 ) -> Result<(), QueryError> {
-    let mut search = Search::new(range.clone(), expr.clone(), lines, std::mem::take(&mut page.parts));
+    let (range, expr, scope) = (range.clone(), expr.clone(), request.scope.clone());
+    let matches = std::mem::take(&mut page.parts);
+    let mut search = dispatcher.work(move || Ok(Search::new(range, expr, &scope, lines, matches))).await?;
     loop {
         let tasks;
         (tasks, search) = dispatcher.work(move || Ok((search.widen(), search))).await?;

@@ -27,7 +27,8 @@ pub(crate) async fn run_ranking(
     let interval_ns = split::long_interval(request.limits.split_queries_by_interval.as_nanos(), part_ns);
     let mut tasks = Vec::new();
     for split in split::log_splits(range.times(), interval_ns, range.direction) {
-        tasks.push(PickTask { log: task_for(range, split), pick: Pick::Ranked(ranking.clone()) });
+        let pick = Pick::Ranked(ranking.clone());
+        tasks.push(PickTask { log: task_for(range, split), pick, context_filters: String::new() });
     }
     stats.splits += tasks.len() as u64;
     let lines = run_picks(dispatcher, request, tasks, stats).await.map_err(|error| match error.code {
@@ -58,7 +59,7 @@ pub(crate) async fn run_picks(
         let charged = best.bytes() + outcome.memory_bytes();
         // The merge copies both.
         request.memory.charge(charged)?;
-        let PickTask { log, pick } = first.clone();
+        let PickTask { log, pick, .. } = first.clone();
         let merge =
             move || Ok(merge_picked(vec![best, log_entries(&outcome)?], &pick, log.direction, log.limit as usize));
         best = dispatcher.work(merge).await?;

@@ -72,6 +72,12 @@ impl Stats {
         self.subqueries += 1;
     }
 
+    /// Returns true if the counts show that the query has selected a stream with lines in its range.
+    pub(crate) fn has_streams(&self) -> bool {
+        let tasks = &self.tasks;
+        [tasks.sections, tasks.ingester_rows, tasks.pages_skipped_by_text].iter().any(|count| *count > 0)
+    }
+
     /// Returns the statistics that the client of `scope` may see, for a result with the log lines `returned`.
     ///
     /// Streams share pages, and pages are skipped, measured and sharded whole. So even the number of a user's own rows

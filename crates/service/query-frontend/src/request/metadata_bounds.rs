@@ -1,4 +1,4 @@
-//! The warning about a user's selector that names structured metadata which acts as a label.
+//! The warning about a user's selector that tests structured metadata.
 //!
 //! Selectors and limits are reloaded separately, and a token can bring a selector of its own. So only a query shows
 //! that the two meet.
@@ -6,7 +6,6 @@
 use std::collections::HashSet;
 
 use parking_lot::Mutex;
-use skald_config::LimitsHandle;
 
 use super::Scope;
 
@@ -19,10 +18,9 @@ pub(crate) struct MetadataBounds(Mutex<HashSet<String>>);
 
 impl MetadataBounds {
     /// Logs each new warning about the selectors of `user`.
-    pub(crate) fn check(&self, user: &str, scope: &Scope, limits: &LimitsHandle) {
+    pub(crate) fn check(&self, user: &str, scope: &Scope) {
         for source in scope.sources().iter().filter(|source| !source.bound.is_open()) {
-            let limits = limits.for_tenant(&source.tenant);
-            let Some(warning) = source.bound.metadata_warning(user, &limits.demote_labels.metadata) else { continue };
+            let Some(warning) = source.bound.metadata_warning(user, source.settings()) else { continue };
             let mut logged = self.0.lock();
             if logged.len() < WARNINGS_MAX && logged.insert(warning.clone()) {
                 tracing::warn!(tenant = %source.tenant, "{warning}");

@@ -1,7 +1,7 @@
 //! The tenants that a request reads, and the streams that it may see in each.
 //!
-//! Every task with a bound or several tenants passes through [`Scope::rewrite`] before it is sent, regardless of the
-//! endpoint. Queriers receive plain LogQL for one tenant, so any querier version enforces a user's bound.
+//! Every task with a bound, several tenants or a matcher on metadata passes through [`Scope::rewrite`] before it is sent,
+//! regardless of the endpoint. Queriers receive plain LogQL for one tenant, so they need no knowledge of users.
 
 use std::{
     collections::HashMap,
@@ -10,13 +10,15 @@ use std::{
 
 use parking_lot::Mutex;
 use skald_access::Bound;
-use skald_config::LimitsHandle;
-use skald_limits::Limits;
-use skald_logql::Expr;
-use skald_model::TenantId;
+use skald_limits::{DemoteLabels, Limits};
+use skald_logql::{
+    Expr, MatchOp, Matcher,
+    syntax::ast::{LabelFilter, Stage},
+};
+use skald_model::{DETECTED_LEVEL, TenantId};
 use skald_wire::pb;
 
-use super::tenant_label::TenantLabel;
+use super::tenant_label::{TENANT, TenantLabel};
 use crate::error::QueryError;
 
 /// Number of rewritten queries cached per request and tenant. Most requests have one query in many tasks.
@@ -33,6 +35,8 @@ pub(crate) struct Scope {
 pub(crate) struct TenantScope {
     pub(crate) tenant: TenantId,
     pub(crate) bound: Bound,
+    /// The tenant's limits when the request began. All of its tasks must test the same metadata.
+    limits: Arc<Limits>,
     /// Bytes that the request has read from this tenant so far.
     pub(crate) bytes_read: AtomicU64,
     rewritten: Mutex<HashMap<String, Option<Arc<Rewritten>>>>,
@@ -47,14 +51,37 @@ pub(crate) struct Rewritten {
     pub(crate) label: Option<TenantLabel>,
 }
 
+impl TenantScope {
+    /// The settings that name the metadata which matchers test.
+    pub(crate) fn settings(&self) -> &DemoteLabels {
+        &self.limits.demote_labels
+    }
+
+    /// Returns false only if `query` has no matcher on metadata. It does not parse the query.
+    pub(crate) fn may_test_metadata(&self, query: &str) -> bool {
+        query.contains(DETECTED_LEVEL) || self.settings().metadata.iter().any(|name| query.contains(name))
+    }
+
+    /// Returns `query` for this tenant, if it has been rewritten before.
+    pub(crate) fn rewritten(&self, query: &str) -> Option<Option<Arc<Rewritten>>> {
+        self.rewritten.lock().get(query).cloned()
+    }
+
+    /// Returns a scope with all streams of this tenant.
+    pub(crate) fn unbounded(&self) -> Scope {
+        Scope::new(vec![(self.tenant.clone(), Bound::default())], |_| self.limits.clone())
+    }
+}
+
 impl Scope {
-    pub(crate) fn new(tenants: Vec<(TenantId, Bound)>) -> Self {
-        Self { is_multi_tenant: tenants.len() > 1, ..Self::labelled(tenants) }
+    pub(crate) fn new(tenants: Vec<(TenantId, Bound)>, limits: impl Fn(&TenantId) -> Arc<Limits>) -> Self {
+        Self { is_multi_tenant: tenants.len() > 1, ..Self::labelled(tenants, limits) }
     }
 
     /// Creates a scope whose results have the tenant's label, even if there is only one tenant.
-    pub(crate) fn labelled(tenants: Vec<(TenantId, Bound)>) -> Self {
+    pub(crate) fn labelled(tenants: Vec<(TenantId, Bound)>, limits: impl Fn(&TenantId) -> Arc<Limits>) -> Self {
         let sources = tenants.into_iter().map(|(tenant, bound)| TenantScope {
+            limits: limits(&tenant),
             tenant,
             bound,
             bytes_read: 0.into(),
@@ -76,6 +103,25 @@ impl Scope {
         self.sources.iter().any(|source| !source.bound.is_open())
     }
 
+    /// Returns whether a matcher on `name` tests metadata for any tenant.
+    pub(crate) fn tests_metadata(&self, name: &str) -> bool {
+        self.sources.iter().any(|source| source.settings().tests_metadata(name))
+    }
+
+    /// Returns the filters that test the lines of a result against those of each tenant's `matchers` that test metadata.
+    pub(crate) fn metadata_filters(&self, matchers: impl Fn(&TenantScope) -> Vec<Matcher>) -> Vec<Stage> {
+        let mut stages = Vec::new();
+        for source in self.sources.iter() {
+            let of_others =
+                Matcher::new(TENANT, MatchOp::Ne, source.tenant.as_str()).ok().filter(|_| self.is_multi_tenant);
+            for matcher in matchers(source).into_iter().filter(|it| source.settings().tests_metadata(it.name())) {
+                let passing = of_others.iter().cloned().chain([matcher]).map(LabelFilter::Matcher);
+                stages.extend(passing.reduce(LabelFilter::or).map(Stage::LabelFilter));
+            }
+        }
+        stages
+    }
+
     /// Formats the tenants as in the request header.
     pub(crate) fn name(&self) -> String {
         self.sources.iter().map(|source| source.tenant.as_str()).collect::<Vec<_>>().join("|")
@@ -87,14 +133,17 @@ impl Scope {
         bounded.map(|source| format!("{} of {}", source.bound, source.tenant)).collect()
     }
 
-    /// Returns the text under which results of `query` are cached. Unless the scope is a single tenant without a bound,
-    /// it is prefixed with a list of tenants and bounds. No query starts with a bracket, so the two forms cannot
+    /// Returns the text under which results of `query` are cached. Unless the scope is a single tenant without a bound
+    /// or listed metadata, it is prefixed with a list of these. No query starts with a bracket, so the two forms cannot
     /// collide.
     pub(crate) fn cached_as(&self, query: &str) -> String {
         match &*self.sources {
-            [only] if only.bound.is_open() && !self.is_multi_tenant => query.to_owned(),
+            [only] if only.bound.is_open() && only.settings().metadata.is_empty() && !self.is_multi_tenant => {
+                query.to_owned()
+            }
             all => {
-                let all: Vec<_> = all.iter().map(|source| (source.tenant.as_str(), source.bound.to_string())).collect();
+                let all: Vec<_> =
+                    all.iter().map(|it| (it.tenant.as_str(), it.bound.to_string(), &it.settings().metadata)).collect();
                 // A single tenant has other results with its label than without it.
                 let mark = if all.len() == 1 && self.is_multi_tenant { "[]" } else { "" };
                 format!("{mark}{all:?}{query}")
@@ -103,24 +152,21 @@ impl Scope {
     }
 
     /// Returns the tenant's limits. For several tenants, each limit has its strictest value.
-    pub(crate) fn limits(&self, limits: &LimitsHandle) -> Arc<Limits> {
-        let all = self.sources.iter().map(|source| limits.for_tenant(&source.tenant));
+    pub(crate) fn limits(&self) -> Arc<Limits> {
+        let all = self.sources.iter().map(|source| source.limits.clone());
         all.reduce(|a, b| Arc::new(strictest(&a, &b))).expect("a request has a tenant")
     }
 
-    /// Rewrites `query` for the tenant at index `source`. Returns `None` if its matchers exclude that tenant. CPU-bound
-    /// unless the result is cached.
+    /// Rewrites `query` for the tenant at index `source`. Returns `None` if its matchers exclude that tenant. CPU-bound.
     pub(crate) fn rewrite(&self, source: usize, query: &str) -> Result<Option<Arc<Rewritten>>, QueryError> {
-        let TenantScope { tenant, bound, rewritten, .. } = &self.sources[source];
-        if let Some(cached) = rewritten.lock().get(query) {
-            return Ok(cached.clone());
-        }
+        let TenantScope { tenant, bound, limits, rewritten, .. } = &self.sources[source];
         let mut expr = skald_logql::parse_task(query)?;
         let texts = |expr: &Expr| expr.selectors().iter().map(ToString::to_string).collect::<Vec<_>>();
-        let original = texts(&expr);
+        let original = texts(&self.as_explained(expr.clone()));
         let label = if self.is_multi_tenant() { TenantLabel::take(&mut expr, tenant)? } else { None };
         let result = (label.is_some() || !self.is_multi_tenant()).then(|| {
             bound.apply(&mut expr);
+            expr.test_metadata(&|name| limits.demote_labels.tests_metadata(name));
             let selectors = texts(&expr).into_iter().zip(original).collect();
             Arc::new(Rewritten { text: expr.to_string(), selectors, label })
         });
@@ -129,6 +175,12 @@ impl Scope {
             rewritten.insert(query.to_owned(), result.clone());
         }
         Ok(result)
+    }
+
+    /// Returns `expr` with the stages that queriers run and count rows for, apart from those of bounds. CPU-bound.
+    pub(crate) fn as_explained(&self, mut expr: Expr) -> Expr {
+        expr.test_metadata(&|name| self.tests_metadata(name));
+        expr
     }
 }
 
@@ -179,12 +231,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cache_keys_differ_by_tenant_and_bound() {
-        let scope = |tenants: &[(&str, &str)]| {
+    fn cache_keys_differ_by_tenant_bound_and_listed_metadata() {
+        let listing = |tenants: &[(&str, &str)], listed: &str| {
             let source =
                 |(id, bound): &(&str, &str)| (TenantId::new(id).unwrap(), Bound::parse(bound).unwrap_or_default());
-            Scope::new(tenants.iter().map(source).collect()).cached_as("q")
+            let limits = |_: &TenantId| {
+                let metadata = listed.split_whitespace().map(str::to_owned).collect();
+                Arc::new(Limits { demote_labels: DemoteLabels { metadata, ..Default::default() }, ..Limits::default() })
+            };
+            Scope::new(tenants.iter().map(source).collect(), limits).cached_as("q")
         };
+        let scope = |tenants: &[(&str, &str)]| listing(tenants, "");
         let (x, y) = (r#"{l="x"}"#, r#"{l="y"}"#);
         let all = [
             scope(&[("a", "")]),
@@ -194,6 +251,9 @@ mod tests {
             scope(&[("a", ""), ("c", "")]),
             scope(&[("a", x), ("b", "")]),
             scope(&[("a", ""), ("b", x)]),
+            listing(&[("a", "")], "pod"),
+            listing(&[("a", x)], "pod"),
+            listing(&[("a", x)], "l"),
         ];
         assert_eq!(all[0], "q");
         assert_eq!(all.iter().collect::<HashSet<_>>().len(), all.len());

@@ -49,7 +49,11 @@ async fn instants_series_and_labels() {
                         "" => ["ns", "app"],
                         _ => ["y", "x"],
                     };
-                    pb::StreamsOutcome { labels: texts.map(str::to_owned).into(), ..Default::default() }
+                    pb::StreamsOutcome {
+                        labels: texts.map(str::to_owned).into(),
+                        has_all_values: true,
+                        ..Default::default()
+                    }
                 }
                 None => listed(selection, streams, 3),
             }))

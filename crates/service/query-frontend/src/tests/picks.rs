@@ -36,7 +36,7 @@ fn with_arrivals(task: &Task, arrival: impl Fn(usize) -> usize) -> Result<Outcom
         Task::Pick(task) => PickTask::try_from(task).map(|task| (task.log, Some(task.pick))).unwrap(),
         other => panic!("unexpected task {other:?}"),
     };
-    let expr = skald_logql::parse_log_selector(&log.query).unwrap();
+    let expr = skald_logql::parse_log_task(&log.query).unwrap();
     let mut rows = RowsBuilder::new();
     for n in (0..LINES).map(|n| n * 7 % LINES) {
         // The labels of the first stream are a subset of the others'.

@@ -66,6 +66,7 @@ impl RangeState {
         let Self {
             program,
             keying,
+            shown_metadata,
             kind,
             keeps_errors,
             identities,
@@ -115,7 +116,13 @@ impl RangeState {
                 (Keying::By(list), SeriesTable::Labelled(series)) => {
                     encoder.clear();
                     for &name in list {
-                        let value = labels.get(base, name).unwrap_or_default();
+                        let value = match shown_metadata {
+                            Some(shown) if !shown.contains(names.text(name)) => {
+                                base.labels.get(names.text(name)).map(str::as_bytes)
+                            }
+                            _ => labels.get(base, name),
+                        };
+                        let value = value.unwrap_or_default();
                         match value.is_ascii() {
                             true => encoder.push(names.text(name).as_bytes(), value),
                             false => encoder.push(names.text(name).as_bytes(), text(value).as_bytes()),
@@ -130,6 +137,11 @@ impl RangeState {
                     return account.add(add(found));
                 }
                 (Keying::By(_), SeriesTable::Hashed(_)) => unreachable!("only series with all labels are hashed"),
+                (Keying::Without(_), series) if shown_metadata.is_some() => {
+                    let found = number.map_or_else(|| series.number(base.labels, account), Ok)?;
+                    number = Some(found);
+                    return account.add(add(found));
+                }
                 (Keying::Without(list), SeriesTable::Hashed(hashed)) if hashes_rows => {
                     let found = hashed.number_of_row(labels, base, names, list, account)?;
                     return account.add(add(found));

@@ -99,7 +99,6 @@ fn scan(attempt: &Attempt, group: &[&RangeNeed], task: &MetricTask, streams: &St
         widen(&mut need, other);
     }
     (need.from, need.to) = scope.range();
-    need.needs_metadata &= !task.without_metadata;
     // Selectors with the same bounds have the same range and offset, and so the same gaps.
     let scope = scope.using_times(need.windows_with_gaps());
     let fields = group.iter().map(|need| need.fields.clone()).collect();

@@ -98,7 +98,7 @@ impl Snapshot<StreamList> {
                 let (mut sources, unread) = restored::plan(context, &inventory, &lister.found, time_slice)?;
                 for (instance, response) in responses {
                     time_slice.check()?;
-                    lister.found.add_texts(&response.labels);
+                    lister.found.add_texts(&response);
                     sources.push(in_memory_of(context, &instance, &response.streams)?);
                 }
                 Ok((lister, sources, unread))
@@ -109,7 +109,7 @@ impl Snapshot<StreamList> {
             let job = self.context.compute(move |_, time_slice| {
                 for Source { table, replica, presences } in sources {
                     time_slice.check()?;
-                    listed.found.add_table(table.streams(), replica.as_deref(), &presences, &listed.reservation)?;
+                    listed.found.add_table(&*table, replica.as_deref(), &presences, &listed.reservation)?;
                 }
                 Ok(listed)
             });
@@ -133,7 +133,7 @@ impl Lister {
             return Ok(TimeSet::new());
         }
         add(&context.attempt.cost.sections, 1);
-        self.found.add_table(&valid.table, None, &presences, &self.reservation)?;
+        self.found.add_table(&table, None, &presences, &self.reservation)?;
         self.summarised.extend(valid.summary.sections().iter().map(|section| section.id));
         Ok(valid.times.clone())
     }

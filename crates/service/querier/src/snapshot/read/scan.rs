@@ -186,9 +186,9 @@ fn columns_to_read(need: &RangeNeed) -> Columns {
     } else {
         LineSelection::None
     };
-    let metadata = match &need.labels {
+    let metadata = match need.used_metadata() {
         _ if !need.needs_metadata => MetadataSelection::None,
-        Some(labels) => MetadataSelection::Keys(labels.iter().map(|label| label.to_string()).collect()),
+        Some(keys) => MetadataSelection::Keys(keys.iter().map(|key| key.to_string()).collect()),
         None => MetadataSelection::All,
     };
     // Rows within a section are already ordered, so the query needs no arrival numbers.

@@ -63,7 +63,7 @@ impl Data {
             let level = || (*random.pick(&["info", "info", "warn", "error"])).to_owned();
             row.metadata.extend(has_levels.then(level).map(|level| (DETECTED_LEVEL.to_owned(), level)));
         }
-        // The setting that makes the level a label was switched on half way.
+        // Version 1.3 stored the level as a demoted label, from the time at which a tenant listed it.
         for row in stored.iter_mut().skip(40).filter(|_| seed % 4 == 2) {
             row.stream.extend(row.metadata.remove_entry(DETECTED_LEVEL));
         }

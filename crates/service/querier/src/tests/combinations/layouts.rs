@@ -72,12 +72,16 @@ fn rows(data: &Data) -> Vec<Row> {
         let labels = row.stream.iter().filter(|(name, _)| *name != "app");
         let stored = |name: &str, value: &str| if name == DETECTED_LEVEL { DEMOTED_VALUE } else { value }.to_owned();
         let metadata = row.metadata.iter().chain(row.stream.get_key_value(DETECTED_LEVEL));
+        // Version 1.3 also stored placeholders for which a row has no value. Many lines have a field of this name.
+        let has_level = row.stream.contains_key("level") || row.metadata.contains_key("level");
+        let unset =
+            (row.stream.contains_key(DETECTED_LEVEL) && !has_level).then(|| ("level", DEMOTED_VALUE.to_owned()));
         Row {
             app: row.stream["app"].clone(),
             time: row.time,
             arrival: row.arrival,
             line: to_bytes(&row.line),
-            labels: labels.map(|(name, value)| (names[name], stored(name, value))).collect(),
+            labels: labels.map(|(name, value)| (names[name], stored(name, value))).chain(unset).collect(),
             metadata: Some(metadata.map(|(name, value)| (name.clone(), to_bytes(value))).collect()),
             ..Row::default()
         }

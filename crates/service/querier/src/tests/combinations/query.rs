@@ -3,14 +3,17 @@
 use std::fmt::{self, Debug, Display};
 
 use skald_bench_corpus::Random;
-use skald_logql::{Expr, LogExpr, MetricExpr, Optimizations, syntax::ast::ResultStage};
+use skald_logql::{
+    Expr, LogExpr, MetricExpr, Optimizations,
+    syntax::{ast::ResultStage, quote},
+};
 use skald_logql_engine::LogEntries;
 use skald_logql_oracle::{
     generate::{Choices, Kind, Queries},
     reference::{self, Line, LogRequest, MetricRequest, Point, Row},
     results,
 };
-use skald_model::{Direction, RankOrder, Ranking};
+use skald_model::{DETECTED_LEVEL, Direction, RankOrder, Ranking};
 use skald_wire::{
     labels_from_bytes,
     pb::{self, pick_task::Pick, query_task::Task, task_outcome::Outcome},
@@ -66,6 +69,36 @@ impl Query {
             queries.push(Self::Metric(request, expr));
         }
         queries
+    }
+
+    /// Returns queries with a matcher on the level, on other metadata and on a label of `rows`, if matchers test the metadata
+    /// of that name. Each is in the form that a frontend sends, followed by the filter that it must equal.
+    pub(super) fn on_metadata(rows: &[Row], random: &mut Random) -> Vec<[Self; 2]> {
+        let Some((first, last)) = rows.first().zip(rows.last()) else { return Vec::new() };
+        let row = random.pick(rows);
+        let level = row.metadata.get_key_value(DETECTED_LEVEL).or(row.stream.get_key_value(DETECTED_LEVEL));
+        let others = [&row.metadata, &row.stream]
+            .map(|pairs| pairs.iter().nth(random.below(pairs.len().max(1) as u64) as usize));
+        let (start, end, step) = (first.time, last.time + 1, 600 * SECOND);
+        let lines = LogRequest { start, end, direction: Direction::Backward, limit: 50, interval: 0 };
+        let steps = MetricRequest { start: WINDOW, end: end / step * step + step, step, lenient: false };
+        let mut pairs = Vec::new();
+        for (name, value) in others.into_iter().chain([level]).flatten() {
+            let value = quote(value);
+            let tests =
+                [format!("={value}"), format!("!={value}"), "=~`.+`".into(), "=``".into(), "!~`[a-m].*`".into()];
+            let matcher = format!("{name}{}", random.pick(&tests));
+            let form = random.pick(&["$", "sum by (app) (count_over_time($ [10m]))", "sum(bytes_over_time($ [10m]))"]);
+            let parse = |selector: String| skald_logql::parse_task(&form.replace('$', &selector));
+            // Some names are keywords.
+            let Ok(mut sent) = parse(format!("{{app=~`.+`, {matcher}}}")) else { continue };
+            sent.test_metadata(&|tested| tested == name);
+            pairs.push([sent, parse(format!("{{app=~`.+`}} | {matcher}")).unwrap()].map(|expr| match expr {
+                Expr::Log(log) => Self::Log(lines, log),
+                Expr::Metric(expr) => Self::Metric(steps, expr),
+            }));
+        }
+        pairs
     }
 
     pub(super) fn pipelines(&self) -> Vec<LogExpr> {
@@ -130,7 +163,11 @@ impl Query {
                 let limit = if per.is_empty() { task.limit.min(count.into()) } else { task.limit };
                 let descending = matches!(order, RankOrder::Top(_) | RankOrder::Last);
                 let ranking = pb::Ranking { label: order.label().unwrap_or_default().into(), descending, count, per };
-                Task::Pick(pb::PickTask { log: Some(pb::LogTask { limit, ..task }), pick: Some(Pick::Ranked(ranking)) })
+                Task::Pick(pb::PickTask {
+                    log: Some(pb::LogTask { limit, ..task }),
+                    pick: Some(Pick::Ranked(ranking)),
+                    ..Default::default()
+                })
             }
         }
     }

@@ -236,13 +236,9 @@ impl IngesterApi for FakeIngester {
         };
         let need = Some(pb::CommitVector::from(&self.need));
         let Some(wanted) = selection.labels else {
-            return Ok(pb::StreamsResponse {
-                need,
-                streams: rows.streams().map(info).collect(),
-                labels: Vec::new(),
-                reliance: None,
-            });
+            return Ok(pb::StreamsResponse { need, streams: rows.streams().map(info).collect(), ..Default::default() });
         };
+        let all_have_label = rows.streams().all(|(labels, _)| labels.get(&wanted.name).is_some());
         let (mut texts, mut unsure) = (LabelTexts::of(&wanted.name), Vec::new());
         for (labels, range) in rows.streams() {
             match rows.timestamps[range.end - 1] >= wanted.seen_from_ns {
@@ -250,7 +246,7 @@ impl IngesterApi for FakeIngester {
                 false => unsure.push(info((labels, range))),
             }
         }
-        Ok(pb::StreamsResponse { need, streams: unsure, labels: texts.into_sorted(), reliance: None })
+        Ok(pb::StreamsResponse { need, streams: unsure, labels: texts.into_sorted(), all_have_label, reliance: None })
     }
 
     async fn bounds(&self, _: pb::BoundsRequest) -> Result<pb::BoundsResponse, RpcError> {

@@ -34,6 +34,8 @@ pub(crate) async fn costly_patterns(
     // A rule must not reach beyond the lines that were measured.
     let mut measured = expr;
     request.scope.sources().iter().for_each(|source| source.bound.apply_to(&mut measured));
+    // The matchers of an ingestion rule test only labels.
+    measured.move_to_filters(&|name| request.scope.tests_metadata(name));
     engine
         .dispatcher
         .work_cancellable(move |time_slice| {
@@ -46,7 +48,7 @@ pub(crate) async fn costly_patterns(
             }
             let mut patterns = Vec::new();
             for (service, entries) in services {
-                let streams = narrowed(&measured.matchers, service);
+                let streams = narrowed(&measured, service);
                 let lines: Vec<Line<'_>> = entries.iter().map(|(entry, _)| Line::of(*entry)).collect();
                 let mut found = find(&lines, || time_slice.check())?;
                 // A pattern without a word, such as `<_>`, would drop nearly everything.
@@ -68,7 +70,7 @@ fn weighted_bytes((entry, weight): &(LogEntry<'_>, f64)) -> f64 {
 fn measure(pattern: Pattern, entries: &[(LogEntry<'_>, f64)], total_bytes: f64, streams: &str) -> CostlyPattern {
     let matched = pattern.lines.iter().map(|line| &entries[*line as usize]);
     let bytes: f64 = matched.clone().map(weighted_bytes).sum();
-    let selector = format!("{{{streams}}} |> {}", quote(&pattern.text));
+    let selector = format!("{streams} |> {}", quote(&pattern.text));
     // Rules read a pattern as anchored, but must select the lines that were measured.
     let of_rules = anchoring::widened(&selector);
     CostlyPattern {
@@ -82,11 +84,12 @@ fn measure(pattern: Pattern, entries: &[(LogEntry<'_>, f64)], total_bytes: f64, 
     }
 }
 
-/// Formats `matchers`, restricted to a `service` that they include.
-fn narrowed(matchers: &[Matcher], service: &str) -> String {
-    let service = Matcher::new(SERVICE, MatchOp::Eq, service).ok();
-    let others = matchers.iter().filter(|matcher| matcher.name() != SERVICE);
-    others.chain(&service).map(Matcher::to_string).collect::<Vec<_>>().join(", ")
+/// Formats `log`, restricted to a `service` that it includes.
+fn narrowed(log: &LogExpr, service: &str) -> String {
+    let mut log = log.clone();
+    log.matchers.retain(|matcher| matcher.name() != SERVICE);
+    log.matchers.extend(Matcher::new(SERVICE, MatchOp::Eq, service));
+    log.to_string()
 }
 
 fn rule(action: &str, selector: &str) -> String {

@@ -14,6 +14,7 @@ use skald_logql_engine::LogEntries;
 use skald_model::{Direction, Timestamp};
 
 use super::near_miss::Rewrite;
+use crate::explore::MetadataHint;
 
 /// Number of names or values that a message suggests, and the length to which each is cut.
 const SUGGESTED_MAX: usize = 5;
@@ -83,6 +84,14 @@ impl Reason {
     pub(super) fn no_label(name: &str, names: Vec<String>) -> Self {
         let others = suggest("Labels", name, names.into_iter().filter(|name| !name.starts_with("__")), str::to_owned);
         Self::new("no_field", Some(name), format!("No stream in this time range has the label {name}.{others}"))
+    }
+
+    pub(super) fn is_metadata(hint: &MetadataHint) -> Self {
+        let suggestion = Some(Suggestion { query: hint.log.to_string(), search: None });
+        Self {
+            suggestion,
+            ..Self::new("no_field", hint.names.first().map(String::as_str), format!("{}.", hint.text()))
+        }
     }
 
     pub(super) fn no_label_value(matcher: &Matcher, values: Vec<String>) -> Self {

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use skald_logql::{Expr, LogExpr};
+use skald_model::is_label_name;
+use skald_wire::task::requested_range;
 
 use super::{Call, encode, encode_list, parsed};
 use crate::{
@@ -12,7 +14,7 @@ use crate::{
     error::QueryError,
     explore::{
         self, ContrastRequest, StreamSizes, VolumeRequest, count_index_stats, detect_fields, find_patterns,
-        list_all_values, list_labels_or_metadata, list_streams, run_contrast, run_volume_query,
+        list_all_values, list_labels_or_metadata, list_streams, list_values_in_lines, run_contrast, run_volume_query,
     },
     http::{grafana::widen_instant, response},
     inner_query::resolve_log,
@@ -91,16 +93,45 @@ pub(super) async fn labels(
     name: Option<String>,
     body: fn(&BTreeSet<&str>) -> Vec<u8>,
 ) -> Result<Bytes, QueryError> {
-    let parameters = StreamsRequest::parse(&call.params, call.now_ns)?;
-    let (texts, cut) = match checked_streams_request(engine, call, widen_instant(parameters)).await? {
-        Some(parameters) => {
-            list_labels_or_metadata(&engine.dispatcher, &call.request, &parameters, &name.unwrap_or_default()).await?
-        }
-        None => Default::default(),
+    let (parameters, name) =
+        (widen_instant(StreamsRequest::parse(&call.params, call.now_ns)?), name.unwrap_or_default());
+    let (texts, cut) = if has_stages(engine, call, &name).await? {
+        values_after_stages(engine, call, &parameters, &name).await?
+    } else if let Some(parameters) = checked_streams_request(engine, call, parameters).await? {
+        list_labels_or_metadata(&engine.dispatcher, &call.request, &parameters, &name).await?
+    } else {
+        Default::default()
     };
     let warnings = Vec::from_iter(call.request.omissions.warnings().into_iter().chain(cut));
     let write = move || Ok(response::with_warnings(body(&texts.iter().map(String::as_str).collect()), &warnings));
     encode(engine, write).await
+}
+
+/// Returns whether the values of `name` are asked for with a whole log query, and may be read from its lines.
+async fn has_stages(engine: &Engine, call: &Call, name: &str) -> Result<bool, QueryError> {
+    let query = call.params.get("query").to_owned();
+    let is_name = is_label_name(name) || !name.is_ascii();
+    if !is_name || !call.request.limits.list_metadata_values || !query.contains(['|', '!']) {
+        return Ok(false);
+    }
+    let parsing =
+        move || Ok(skald_logql::parse_log_selector_allow_empty(&query).is_ok_and(|log| !log.stages.is_empty()));
+    engine.dispatcher.work(parsing).await
+}
+
+/// Returns the values of the label, metadata or parsed field `name` in the lines of the request's query.
+async fn values_after_stages(
+    engine: &Engine,
+    call: &Call,
+    parameters: &StreamsRequest,
+    name: &str,
+) -> Result<(Vec<String>, Option<String>), QueryError> {
+    let log = lines_query(engine, call, &mut call.params.get("query").to_owned()).await?;
+    let times = check::time_range(parameters.start_ns, parameters.end_ns, call.now_ns, &call.request.limits)?;
+    let Some((start_ns, end_ns)) = times else { return Ok(Default::default()) };
+    // One malformed line would fail the list.
+    let query = format!("{log} | drop __error__, __error_details__");
+    list_values_in_lines(&engine.dispatcher, &call.request, &query, requested_range(start_ns, end_ns), name).await
 }
 
 pub(super) async fn streams(

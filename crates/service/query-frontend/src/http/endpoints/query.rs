@@ -9,6 +9,7 @@ use crate::{
     dispatch::split,
     engine::Engine,
     error::{QueryError, unexpected_outcome},
+    explore::MetadataHint,
     http::{
         explain::explain,
         response::{self, StreamsBody},
@@ -105,6 +106,11 @@ async fn page(engine: &Engine, call: &Call, mut query: LinesQuery, values: Optio
     }
     let (mut page, _) = read_lines(&engine.dispatcher, &call.request, &query, &query.range, cursor).await?;
     page.stats.warnings.extend(query.expr.warning());
+    let is_first = matches!(call.params.get("cursor"), "" | "new");
+    if is_first && page.count() == 0 && !page.stats.has_streams() && !call.request.caller.needs_all_lines() {
+        let hint = MetadataHint::find(&engine.dispatcher, &call.request, &query.expr, query.range.times()).await;
+        page.stats.warnings.extend(hint.map(|hint| hint.text()));
+    }
     Ok(page)
 }
 
@@ -230,8 +236,8 @@ fn first_step(call: &Call, metric: &MetricExpr, end_ns: i64, step_ns: i64) -> Re
 
 /// Adds the query's explanation to its statistics if the client requested it.
 fn add_explanation(request: Option<ExplainRequest>, expr: &Expr, stats: &mut Stats) -> Result<(), QueryError> {
-    if let Some(ExplainRequest { bounds, optimizations }) = request {
-        stats.explanation = explain(expr, optimizations, stats, &bounds)?;
+    if let Some(ExplainRequest { scope, optimizations }) = request {
+        stats.explanation = explain(&scope.as_explained(expr.clone()), optimizations, stats, &scope.bounds())?;
     }
     Ok(())
 }

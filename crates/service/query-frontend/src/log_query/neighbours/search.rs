@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use skald_logql::{Budget, LogExpr, MatchOp, Matcher, Optimizations};
+use skald_logql::{Budget, LogExpr, MatchOp, Matcher, Optimizations, syntax::ast::Stage};
 use skald_logql_engine::{LogEntries, LogEntry, LogEvaluator, LogParams, eval::shown_stream};
 use skald_model::{Direction, Labels, LinePosition, Pick, RowsBuilder, TimeRange, TimeSet, Timestamp};
 use skald_wire::task::{LogTask, PickTask};
@@ -14,11 +14,14 @@ use crate::{
     dispatch::split::{self, DAY_NS},
     error::QueryError,
     log_query::splits::task_for,
-    request::{RangeRequest, TENANT},
+    request::{RangeRequest, Scope, TENANT},
 };
 
 /// Key of the structured metadata that marks a line of context.
 const MARK: &str = "__context__";
+
+/// The names under which agents store the pod. As metadata, it lets the pods of a workload share a stream.
+const POD_NAMES: [&str; 2] = ["pod", "k8s_pod_name"];
 
 /// Reach of the first window, and the factor by which it widens.
 const FIRST_WINDOW_NS: i64 = 1_000_000_000;
@@ -43,6 +46,12 @@ struct Lacking {
 pub(super) struct Search {
     range: RangeRequest,
     expr: LogExpr,
+    /// The filters that tell which lines of the selected streams match: those of matchers on metadata, and the stages.
+    stages: Vec<Stage>,
+    /// The filters for the pod that the query names.
+    pod: Vec<Stage>,
+    /// Those, and the filters of the user's selectors. Every line of context must pass them.
+    within: Vec<Stage>,
     /// Number of lines before and after a match.
     lines: [u32; 2],
     matches: Vec<LogEntries>,
@@ -53,8 +62,19 @@ pub(super) struct Search {
 }
 
 impl Search {
-    pub(super) fn new(range: RangeRequest, expr: LogExpr, lines: [u32; 2], matches: Vec<LogEntries>) -> Self {
-        Self { range, expr, lines, matches, found: Vec::new(), window_ns: None }
+    pub(super) fn new(
+        range: RangeRequest,
+        expr: LogExpr,
+        scope: &Scope,
+        lines: [u32; 2],
+        matches: Vec<LogEntries>,
+    ) -> Self {
+        let stages = [scope.metadata_filters(|_| expr.matchers.clone()), expr.stages.clone()].concat();
+        let pod: Vec<Stage> = POD_NAMES.iter().filter_map(|name| expr.fixed(name)).map(Stage::from).collect();
+        let mut within =
+            scope.metadata_filters(|source| source.bound.on_metadata(source.settings()).cloned().collect());
+        within.extend_from_slice(&pod);
+        Self { range, expr, stages, pod, within, lines, matches, found: Vec::new(), window_ns: None }
     }
 
     /// Returns the tasks for the next window, or none if all neighbours are known.
@@ -126,12 +146,17 @@ impl Search {
         expr.matchers.extend(lacking.first()?.stream.iter().filter_map(|(name, _)| any_value_of(name, &lacking)));
         let [before, after] = self.needed();
         let pick = Pick::Near { positions: lacking.iter().map(|lacking| lacking.position).collect(), before, after };
-        Some(PickTask { log: LogTask { query: expr.to_string(), ..task_for(&self.range, split) }, pick })
+        let context_filters = self.pod.iter().map(|filter| format!(" {filter}")).collect();
+        Some(PickTask {
+            log: LogTask { query: expr.to_string(), ..task_for(&self.range, split) },
+            pick,
+            context_filters,
+        })
     }
 
     fn context(&self, memory: &Budget, optimizations: Optimizations) -> Result<LogEntries, QueryError> {
         let mut found = self.sorted(&self.found);
-        let matching = [evaluate(&self.expr, found.iter().map(|(_, entry)| (*entry, "")), memory, optimizations)?];
+        let matching = [evaluate(&self.stages, found.iter().map(|(_, entry)| (*entry, "")), memory, optimizations)?];
         // Without the tenant, whose label the stages may have dropped.
         let matching: BTreeSet<LinePosition> =
             self.sorted(&matching).iter().map(|((_, position), _)| *position).collect();
@@ -155,7 +180,8 @@ impl Search {
                 }
             }
         }
-        evaluate(&LogExpr { matchers: Vec::new(), stages: Vec::new() }, context.into_iter(), memory, optimizations)
+        // A querier has applied these filters, unless it or its scheduler does not know them. Then they prevent a leak.
+        evaluate(&self.within, context.into_iter(), memory, optimizations)
     }
 
     /// Returns each line once, ordered by its key.
@@ -198,9 +224,9 @@ fn any_value_of(name: &str, lacking: &[&Lacking]) -> Option<Matcher> {
     skald_logql::parse_matchers_allow_empty(&format!("{{{matcher}}}")).ok()?.pop()
 }
 
-/// Runs `expr` over stored lines, each with a value for [`MARK`] that may be empty.
+/// Runs `stages` over stored lines, each with a value for [`MARK`] that may be empty.
 fn evaluate<'a>(
-    expr: &LogExpr,
+    stages: &[Stage],
     lines: impl Iterator<Item = (LogEntry<'a>, &'a str)>,
     memory: &Budget,
     optimizations: Optimizations,
@@ -214,7 +240,8 @@ fn evaluate<'a>(
     let rows = rows.finish();
     let direction = Direction::Forward;
     let params = LogParams { start: Timestamp::MIN, end: Timestamp::MAX, direction, limit: rows.len(), interval_ns: 0 };
-    let mut evaluator = LogEvaluator::with_optimizations(expr, params, optimizations)?.with_budget(memory);
+    let expr = LogExpr { matchers: Vec::new(), stages: stages.to_vec() };
+    let mut evaluator = LogEvaluator::with_optimizations(&expr, params, optimizations)?.with_budget(memory);
     evaluator.push(&rows)?;
     Ok(evaluator.finish())
 }

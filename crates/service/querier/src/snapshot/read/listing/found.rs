@@ -7,9 +7,9 @@ use std::{
 
 use skald_logql::{Reservation, demoted};
 use skald_model::{DEMOTED_VALUE, LabelTexts, Labels};
-use skald_planner::{Presence, Size};
+use skald_planner::{Presence, Size, StreamTable};
 use skald_segment::{Stream, Streams};
-use skald_wire::task::Listing;
+use skald_wire::{pb, task::Listing};
 
 use crate::{error::Failure, snapshot::read::listing_bounds::LISTED_STREAM_BYTES};
 
@@ -19,6 +19,8 @@ pub(crate) enum FoundStreams {
     Labels {
         name: String,
         texts: LabelTexts,
+        /// Whether a stream without the label may have lines with metadata of that name.
+        may_be_metadata: bool,
     },
     AllValues(AllValues),
     Sizes {
@@ -79,9 +81,9 @@ impl Usage {
 }
 
 impl FoundStreams {
-    pub(super) fn new(listing: &Listing) -> Self {
+    pub(crate) fn new(listing: &Listing) -> Self {
         match listing.label_name() {
-            Some(name) => Self::Labels { name: name.to_owned(), texts: LabelTexts::of(name) },
+            Some(name) => Self::Labels { name: name.to_owned(), texts: LabelTexts::of(name), may_be_metadata: false },
             None if *listing == Listing::AllValues => Self::AllValues(AllValues::default()),
             None => Self::Sizes { uses: BTreeMap::new(), chunks: 0, by: listing.labels_used() },
         }
@@ -97,15 +99,19 @@ impl FoundStreams {
     /// If the `reservation` of the result cannot grow.
     pub(super) fn add_table(
         &mut self,
-        streams: &Streams,
+        table: &dyn StreamTable,
         replica: Option<&str>,
         presences: &[Presence],
         reservation: &Reservation,
     ) -> Result<(), Failure> {
+        let streams = table.streams();
         let added = presences.iter().filter(|presence| presence.is_listed && !presence.needs_labels);
         let (listed, by) = match self {
             // Labels shared by many streams are visited once.
-            Self::Labels { name, texts } => {
+            Self::Labels { name, texts, may_be_metadata } => {
+                if !*may_be_metadata && table.metadata_keys().iter().any(|key| **key == **name) {
+                    *may_be_metadata = added.clone().any(|presence| !streams.get(presence.stream).has(name));
+                }
                 let added = added.map(|presence| presence.stream).collect();
                 streams.texts_of(&added, name).into_iter().for_each(|text| texts.add_text(text));
                 return Ok(());
@@ -141,9 +147,12 @@ impl FoundStreams {
     }
 
     /// Adds rows of one stream.
-    pub(super) fn add(&mut self, labels: &Labels, replica: Option<&str>, size: Size) {
+    pub(crate) fn add(&mut self, labels: &Labels, replica: Option<&str>, size: Size) {
         match self {
-            Self::Labels { texts, .. } => texts.add(labels),
+            Self::Labels { name, texts, may_be_metadata } => {
+                *may_be_metadata |= labels.get(name).is_none();
+                texts.add(labels);
+            }
             Self::AllValues(all) => labels.iter().for_each(|(name, value)| all.add(name, [value])),
             Self::Sizes { uses, .. } => {
                 let usage = uses.entry(demoted::without(labels.clone())).or_default();
@@ -156,9 +165,10 @@ impl FoundStreams {
     }
 
     /// Adds label names or values that an ingester has listed itself.
-    pub(super) fn add_texts(&mut self, listed: &[String]) {
-        if let Self::Labels { texts, .. } = self {
-            listed.iter().for_each(|text| texts.add_text(text));
+    pub(super) fn add_texts(&mut self, response: &pb::StreamsResponse) {
+        if let Self::Labels { texts, may_be_metadata, .. } = self {
+            response.labels.iter().for_each(|text| texts.add_text(text));
+            *may_be_metadata |= !response.all_have_label;
         }
     }
 }
