@@ -873,6 +873,7 @@ paths:
         "400": {$ref: "#/components/responses/wrong"}
         "403": {description: "`limits_config.deletion_mode` is `disabled`."}
         "404": {description: "Retention is not enabled."}
+        "503": {description: "The compactor is not ready. Send the request again later."}
     get:
       tags: [Deleting lines]
       summary: List the tenant's delete requests and their status
@@ -885,7 +886,11 @@ paths:
       parameters:
         - {name: request_id, in: query, required: true, schema: {type: string}, description: "Id of the request."}
         - {name: force, in: query, schema: {type: boolean, default: false}, description: "Cancels even after the cancel period. Lines already removed are not restored."}
-      responses: {"204": {description: "Cancelled."}, "400": {description: "Too late to cancel."}, "404": {$ref: "#/components/responses/gone"}}
+      responses:
+        "204": {description: "Cancelled."}
+        "400": {description: "Too late to cancel."}
+        "404": {$ref: "#/components/responses/gone"}
+        "503": {description: "The compactor is not ready."}
 
   /flush:
     x-needs: operate

@@ -3,16 +3,23 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
+use axum::{
+    extract::{Request, State},
+    http::StatusCode,
+    middleware::{Next, from_fn_with_state},
+    response::{IntoResponse, Response},
+};
 use skald_catalog::FoldPolicy;
 use skald_compactor::{Compactor, CompactorConfig, CompactorParts, DiskSpace, MeasureDisk, random_ids};
 use skald_config::{Backend, Config, Role};
 use skald_gossip::LifecyclerConfig;
 use skald_monitor::{Dependency, Work};
-use skald_ring::{COMPACTOR_RING, INGESTER_RING};
+use skald_ring::{COMPACTOR_RING, INDEX_GATEWAY_RING, INGESTER_RING};
+use skald_server::{ApiError, Lifecycle};
 use skald_wire::api::compactor_server;
 use tokio_util::sync::CancellationToken;
 
-use crate::process::Process;
+use crate::{process::Process, shared::Shared};
 
 /// Objects are folded after this many compaction intervals. A fold then takes several objects at once
 /// and can remove their duplicates.
@@ -78,9 +85,32 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         let _ = process.trusted_time.set(compactor.trusted_time().await);
     }
     process.mount.grpc.add_service(compactor_server(compactor.peer_api()));
-    process.route(compactor.router());
+    shared.await_contact(&process.lifecycle);
+    let readiness = (Arc::clone(&shared), process.lifecycle.clone());
+    process.route(compactor.router().route_layer(from_fn_with_state(readiness, refuse_deletes_until_ready)));
     process.lifecycle.add_drain_step("compactor", move || async move { compactor.shutdown().await });
     Ok(())
+}
+
+/// A delete request or its cancellation takes effect once the index gateways have been told. A compactor with an
+/// incomplete ring would tell none of them, and still report success.
+async fn refuse_deletes_until_ready(
+    State((shared, lifecycle)): State<(Arc<Shared>, Lifecycle)>,
+    request: Request,
+    next: Next,
+) -> Response {
+    if request.method().is_safe() || !request.uri().path().ends_with("/loki/api/v1/delete") {
+        return next.run(request).await;
+    }
+    let knows_gateways = shared.gossip.snapshot().records(INDEX_GATEWAY_RING).next().is_some();
+    let reason = match lifecycle.ready() {
+        Ok(()) if knows_gateways => return next.run(request).await,
+        // Compactors that are cut off together hear each other, and read the ingesters' records from the bucket.
+        Ok(()) => "no index gateway in the ring yet".to_owned(),
+        Err(reason) => reason,
+    };
+    ApiError::push(StatusCode::SERVICE_UNAVAILABLE, format!("the compactor is not ready: {}", reason.trim_end()))
+        .into_response()
 }
 
 /// All cores, or half of them in a process that also serves pushes or queries.
