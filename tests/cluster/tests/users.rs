@@ -9,6 +9,7 @@ mod contrast;
 mod hidden;
 mod metadata;
 mod processes;
+mod query_text;
 mod rights;
 mod sharing;
 mod sources;
@@ -38,7 +39,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 type Params<'a> = [(&'a str, &'a str)];
 
-fn token(user: &str) -> String {
+pub(crate) fn token(user: &str) -> String {
     format!("secret-of-{user}")
 }
 
@@ -73,19 +74,24 @@ pub(crate) async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<boo
 
 /// One process with all roles.
 pub(crate) struct Skald {
-    url: String,
-    folder: tempfile::TempDir,
+    pub(crate) url: String,
+    pub(crate) folder: tempfile::TempDir,
     _process: Child,
 }
 
 impl Skald {
     pub(crate) async fn start(users: Vec<Value>, settings: &[&str]) -> Result<Self> {
+        Self::start_with(users, settings, &[]).await
+    }
+
+    async fn start_with(users: Vec<Value>, settings: &[&str], variables: &Params<'_>) -> Result<Self> {
         let (folder, address) = (tempfile::tempdir()?, own_address());
         let mut command = Command::new(Binaries::locate()?.all_in_one());
         command.arg(format!("-auth.users_file={}", users_file(folder.path(), users)?));
         // The test must not depend on how full the host's disk is.
         command.args([&format!("-server.http_listen_address={address}"), "-ingester.wal.disk_full_threshold=1"]);
         command.arg("-auth_enabled=true").args(settings).current_dir(&folder).stdin(Stdio::null());
+        command.envs(variables.iter().copied());
         command.stdout(Stdio::null()).stderr(fs::File::create(folder.path().join("log"))?);
         let skald =
             Self { url: format!("http://{address}:3100"), folder, _process: command.kill_on_drop(true).spawn()? };

@@ -278,6 +278,18 @@ async fn pushes_share_connections() -> Result<()> {
     Ok(())
 }
 
+/// nginx adds the URL to its messages about a request.
+#[test]
+fn the_gateway_logs_no_request_while_queries_are_hidden() -> Result<()> {
+    for (setting, level) in [("true", "warn"), ("false", "emerg")] {
+        let all = render(&["--set", &format!("config.server.log_query_text={setting}")])?;
+        let config = find(&all, "ConfigMap", "skald-gateway")?.text("/data/nginx.conf");
+        let logs: Vec<_> = config.lines().map(str::trim).filter(|line| line.contains("_log ")).collect();
+        ensure!(logs == [&format!("error_log stderr {level};"), "access_log off;"], "{logs:?}");
+    }
+    Ok(())
+}
+
 /// A pod closes its idle connections when it stops, and nginx cannot repeat a push that it sends at that moment.
 #[test]
 fn connections_end_before_their_pod() -> Result<()> {

@@ -71,7 +71,6 @@ impl RoleSpec {
 
 /// Runs those of `specs` that `-target` or the program's name selects. A single role runs under any name.
 pub fn run(specs: &[RoleSpec]) -> ExitCode {
-    skald_runtime::count_panics();
     memory::share_arenas();
     memory::reuse_buffers();
     // This fails only if a provider is already installed, which is fine.

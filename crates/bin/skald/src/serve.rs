@@ -15,6 +15,8 @@ use crate::{
 pub(crate) async fn run(specs: &[RoleSpec], loaded: Loaded) -> Result<()> {
     let config = Arc::new(loaded.config.clone());
     let log = logging::init(&config).context("logging")?;
+    // Logging may replace the panic hook, which this wraps.
+    skald_runtime::count_panics();
     for warning in &loaded.warnings {
         tracing::warn!(%warning, "configuration");
     }

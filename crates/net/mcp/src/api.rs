@@ -13,7 +13,7 @@ use serde_json::Value;
 use skald_logql::Budget;
 use skald_memory::{Memory, Part};
 use skald_runtime::Clock;
-use skald_server::{Audit, Workers, current_request_id, with_request};
+use skald_server::{Audit, Workers, current_request_id, query_text, with_request};
 use tower::ServiceExt;
 
 use crate::render::timestamp;
@@ -66,7 +66,7 @@ impl Api {
         let mut audited = format!("{path} {}", form.replace('&', " "));
         for (name, value) in params {
             form += &format!("&{name}={}", encoded(value));
-            audited += &format!(" {name}={value}");
+            audited += &format!(" {name}={}", query_text(value));
         }
         // A tool makes several calls, and the fields of its audit line have only the last one.
         if let Some(audit) = self.extensions.get::<Audit>() {

@@ -36,7 +36,7 @@ use rmcp::{
     },
 };
 use serde_json::Value;
-use skald_server::{Audit, Tenants};
+use skald_server::{Audit, Tenants, query_text};
 use tower::ServiceExt;
 
 use api::Api;
@@ -100,7 +100,7 @@ impl ServerHandler for Handler {
             return Err(ErrorData::invalid_params(format!("there is no tool {:?}", request.name), None));
         };
         let arguments = Value::Object(request.arguments.unwrap_or_default());
-        self.audit.detail("tool", &format!("{} {arguments}", tool.name));
+        self.audit.detail("tool", &format!("{} {}", tool.name, query_text(&arguments)));
         // The token is cancelled when the client disconnects.
         let answer = context.ct.run_until_cancelled(tools::run(&self.api, tool, &arguments)).await;
         let result = match answer.unwrap_or_else(|| Err("the call was cancelled".to_owned())) {

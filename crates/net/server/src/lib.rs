@@ -45,7 +45,8 @@ pub use skald_model::NO_AUTH_TENANT;
 pub use tail::{TailClient, TailEnd, TailHandshake};
 pub use telemetry::{
     Expiring, ExpiringFamily, METRICS_CONTENT_TYPE, MetricRegistry, Metrics, SubjectLabels, Subjects,
-    duration_histogram, logging,
+    duration_histogram,
+    logging::{self, query_text},
     request_id::{
         REQUEST_ID, RequestScope, TRACEPARENT, current_request_id, current_traceparent, in_current_request,
         propagate_request, with_request,

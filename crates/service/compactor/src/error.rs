@@ -4,6 +4,7 @@ use skald_blob::BlobError;
 use skald_catalog::{CatalogError, keys};
 use skald_runtime::BlockingError;
 use skald_segment::{SegmentError, WriteError};
+use skald_server::query_text;
 
 /// Failure of a compactor job.
 #[derive(Debug, thiserror::Error)]
@@ -30,7 +31,7 @@ pub enum CompactError {
     #[error("deciding which rows to keep: {0}")]
     Query(#[from] skald_logql::QueryError),
     /// The query of a delete request is invalid.
-    #[error("delete request: {0}")]
+    #[error("delete request: {}", query_text(.0))]
     Deletion(#[from] skald_retention::DeletionError),
     /// There was no memory for compiling delete requests.
     #[error("delete requests: {0}")]

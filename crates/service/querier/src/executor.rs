@@ -13,7 +13,7 @@ use skald_model::{TenantId, Timestamp};
 use skald_retention::Retention;
 use skald_ring::HealthCheck;
 use skald_segment::Fault;
-use skald_server::{Jobs, Workers};
+use skald_server::{Jobs, Workers, query_text};
 use skald_wire::{
     pb::{self, task_outcome::Outcome},
     task::{self, Task},
@@ -117,7 +117,7 @@ impl Executor {
         if let Err(error) = &result
             && error.is_server_error()
         {
-            tracing::warn!(%tenant, %error, "task failed");
+            tracing::warn!(%tenant, error = query_text(&error), "task failed");
         }
         (result, stats)
     }
@@ -186,7 +186,7 @@ impl Executor {
                     return Err(failure);
                 }
             }
-            tracing::info!(%tenant, attempt, reason, "task is tried again");
+            tracing::info!(%tenant, attempt, reason = query_text(&reason), "task is tried again");
             self.metrics.redone.inc();
         }
     }

@@ -12,7 +12,7 @@ use skald_model::TenantId;
 use skald_monitor::{Dependency, Monitor};
 use skald_rules::{ALERT_LINES_MAX, LogLine, Sample};
 use skald_runtime::{Backoff, hedged};
-use skald_server::{Dialer, QUERY_TAGS};
+use skald_server::{Dialer, QUERY_TAGS, query_text};
 use tokio::{sync::Semaphore, time::timeout};
 
 use crate::{client::padded, response::error_chain};
@@ -151,7 +151,7 @@ impl Frontend {
         let may_start = |running, due| running < CONCURRENT_ATTEMPTS_MAX && due <= query.timeout;
         let judge = |ended| {
             let (Err(QueryError::Unavailable(reason)), _) = ended else { return ControlFlow::Break(ended) };
-            tracing::debug!(tenant = %query.tenant, rule = query.rule, reason, "a rule's query has failed");
+            tracing::debug!(tenant = %query.tenant, rule = query.rule, reason = query_text(&reason), "a rule's query has failed");
             last_error = reason;
             ControlFlow::Continue(backoff.next_delay())
         };

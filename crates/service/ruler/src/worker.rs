@@ -8,6 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
 use skald_rules::{GroupState, Notification};
+use skald_server::query_text;
 use tokio::{sync::Notify, time::sleep};
 
 use crate::{evaluate::Evaluated, group::Group, notify::WireAlert, shared::Shared};
@@ -82,7 +83,7 @@ fn finish(group: &Group, shared: &Shared, evaluated: Evaluated, batch: &mut Batc
         }
         Err(error) => {
             let rule = group.definition.rules[evaluation.rule].name();
-            tracing::warn!(group = %group.key, rule, error, "a rule cannot be evaluated");
+            tracing::warn!(group = %group.key, rule, error = query_text(&error), "a rule cannot be evaluated");
             group.report(evaluation, duration, Some(error));
             batch.open(now);
         }

@@ -8,7 +8,8 @@ nginx writes only to the temporary directory.
 # One worker per core of the node would not fit in the pod's memory.
 worker_processes 4;
 pid /tmp/nginx.pid;
-error_log stderr warn;
+{{- /* nginx adds the URL, and so the query, to every message about a request. */}}
+error_log stderr {{ eq (dig "server" "log_query_text" true (.Values.config | default dict) | toString) "false" | ternary "emerg" "warn" }};
 worker_rlimit_nofile 8192;
 events { worker_connections 4096; }
 http {

@@ -109,6 +109,9 @@ pub struct ServerConfig {
     pub log_level: LogLevel,
     /// Default `logfmt`. The process writes its own log as `logfmt` or as `json`.
     pub log_format: LogFormat,
+    /// Default `true`. With `false`, the log, the audit log and traces show `<hidden>` for the text of queries, delete
+    /// requests and rules, and for the errors that may quote them. Set it in all processes.
+    pub log_query_text: bool,
 }
 
 impl Default for ServerConfig {
@@ -131,6 +134,7 @@ impl Default for ServerConfig {
             max_tenant_series: 50_000,
             log_level: LogLevel::Info,
             log_format: LogFormat::Logfmt,
+            log_query_text: true,
         }
     }
 }

@@ -27,7 +27,10 @@ use super::{
     login::Login,
     tenant::{Grant, ORG_ID},
 };
-use crate::{api::ApiError, telemetry::logging::AUDIT_TARGET};
+use crate::{
+    api::ApiError,
+    telemetry::logging::{AUDIT_TARGET, query_text},
+};
 
 /// The parser refuses longer queries, so every query that runs is logged whole.
 const QUERY_BYTES_MAX: usize = 128 << 10;
@@ -51,6 +54,9 @@ const OTHERS: &[&[&str]] = &[
     // The kind of a change.
     &["force", "flush", "terminate", "delete_ring_tokens", "format", "final"],
 ];
+
+/// Those of the other parameters that hold parts of a query, or values of lines.
+const QUOTING: &[&str] = &["by", "targetLabels", "columns", "cursor", "labels"];
 
 /// The route for operators that reads the labels of tenants, and so counts as a query.
 const USAGE_OF_TENANTS: &str = "/tenants/usage";
@@ -91,7 +97,8 @@ impl Audit {
         take_query(&mut self.values.lock().clone())
     }
 
-    /// Records a value that the handler acts on, and that is not in the URL. Earlier details stay.
+    /// Records a value that the handler acts on, and that is not in the URL. Earlier details stay. The caller passes
+    /// a query through [`query_text`].
     pub fn detail(&self, name: &'static str, value: &str) {
         let value = excerpt(value);
         self.details.lock().push(format!("{name}={value}"));
@@ -184,6 +191,12 @@ impl AuditLine {
 impl Drop for Line {
     fn drop(&mut self) {
         let mut values = std::mem::take(&mut *self.audit.values.lock());
+        for (name, value) in &mut values {
+            // The ID tells which delete request was cancelled, and quotes nothing.
+            if (*name == "query" || SELECTING.contains(name) || QUOTING.contains(name)) && *name != "request_id" {
+                *value = query_text(value);
+            }
+        }
         let query = take_query(&mut values);
         let start = values.remove("start").unwrap_or_default();
         let end = values.remove("end").or_else(|| values.remove("time")).unwrap_or_default();

@@ -6,6 +6,7 @@
 mod environment;
 mod layer;
 mod line;
+mod query_text;
 mod traces;
 
 use std::sync::Arc;
@@ -16,9 +17,10 @@ use skald_runtime::blocking;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::{Registry, filter::Targets, layer::SubscriberExt, reload, util::SubscriberInitExt};
 
+pub use query_text::query_text;
 use traces::Traces;
 
-/// The target of the audit log. Its lines are written at every level, and nothing in them is masked.
+/// The target of the audit log. Its lines are written at every level, and no URL in them is masked.
 pub(crate) const AUDIT_TARGET: &str = "skald_server::auth::audit";
 
 /// Verbose libraries, limited to warnings and errors. Some would log whole requests, including credentials.
@@ -39,6 +41,9 @@ const QUIET: [&str; 11] = [
 /// Modules of the gossip library that log a normal shutdown, every suspicion and every lost packet as warnings or
 /// errors. They are shown only at the debug and trace levels.
 const SILENT: [&str; 2] = ["memberlist_core::state", "memberlist_net"];
+
+/// Libraries whose messages may quote a request. They are silent without `server.log_query_text`.
+const QUOTING: [&str; 2] = ["rmcp", "axum::rejection"];
 
 /// Controls the log level of the process. Clones share it.
 #[derive(Clone)]
@@ -63,6 +68,9 @@ pub enum LogError {
 /// # Errors
 /// If logging was started before.
 pub fn init(config: &Config) -> Result<LogHandle, LogError> {
+    if !config.server.log_query_text {
+        query_text::hide();
+    }
     let level = config.server.log_level;
     let (filter, handle) = reload::Layer::new(targets(level));
     let lines = layer::LogLines::new(config.server.log_format);
@@ -125,5 +133,9 @@ fn targets(level: LogLevel) -> Targets {
     let quiet = level.min(LevelFilter::WARN);
     let silent = if level >= LevelFilter::DEBUG { quiet } else { LevelFilter::OFF };
     let targets = Targets::new().with_default(level).with_targets(QUIET.map(|target| (target, quiet)));
-    targets.with_targets(SILENT.map(|target| (target, silent))).with_target(AUDIT_TARGET, LevelFilter::INFO)
+    let mut targets = targets.with_targets(SILENT.map(|target| (target, silent)));
+    if query_text::is_hidden() {
+        targets = targets.with_targets(QUOTING.map(|target| (target, LevelFilter::OFF)));
+    }
+    targets.with_target(AUDIT_TARGET, LevelFilter::INFO)
 }

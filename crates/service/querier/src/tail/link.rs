@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use futures::StreamExt;
 use skald_memory::{Memory, Share};
 use skald_model::Rows;
+use skald_server::query_text;
 use skald_wire::{
     RpcError,
     api::{IngesterApi, RpcStream},
@@ -56,7 +57,7 @@ pub(super) fn open(
             () = events.closed() => return,
         };
         if let Err(error) = outcome {
-            tracing::debug!(%error, "a live tail has no connection to an ingester");
+            tracing::debug!(error = query_text(&error), "a live tail has no connection to an ingester");
         }
         let _ = events.send(Event::Ended).await;
     });

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use futures::FutureExt;
 use skald_logql_engine::LogEntries;
 use skald_model::{Direction, TenantId};
+use skald_server::query_text;
 use skald_wire::task::{LogTask, requested_range};
 
 use super::{TailHub, deadline::in_time, request::TailParams, span::AHEAD_NS};
@@ -26,7 +27,7 @@ pub(super) async fn stored(hub: &TailHub, tenant: &TenantId, params: &TailParams
     loop {
         match in_time(&limits, read(hub, tenant, params).map(Ok)).await? {
             Err(error) if is_transient(&error) && started.elapsed() < RETRY_TIMEOUT => {
-                tracing::debug!(%tenant, %error, "the beginning of a live tail is read again");
+                tracing::debug!(%tenant, error = query_text(&error), "the beginning of a live tail is read again");
                 tokio::time::sleep(RETRY_DELAY).await;
             }
             outcome => return outcome,

@@ -11,7 +11,7 @@ use std::{
 
 use futures::future::try_join_all;
 use skald_model::{ErrorCode, TenantId};
-use skald_server::{TimeSlice, Workers};
+use skald_server::{TimeSlice, Workers, query_text};
 use skald_usage::Meter;
 use skald_wire::{
     RpcError,
@@ -270,7 +270,7 @@ impl Dispatcher {
                 return Err(querier_error.unwrap_or(error));
             }
             self.metrics.retries.inc();
-            tracing::debug!(request_id = %request.id, %tenant, attempt, %error, "task is tried again");
+            tracing::debug!(request_id = %request.id, %tenant, attempt, error = query_text(&error), "task is tried again");
             tokio::time::sleep(delay).await;
         }
     }

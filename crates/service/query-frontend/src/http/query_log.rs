@@ -7,7 +7,7 @@ use std::{
 
 use axum::http::{HeaderMap, HeaderValue};
 use skald_access::Excerpt;
-use skald_server::{Audit, QUERY_TAGS};
+use skald_server::{Audit, QUERY_TAGS, query_text};
 
 use super::endpoints::Endpoint;
 use crate::error::QueryError;
@@ -78,13 +78,13 @@ impl Drop for QueryLine {
                     endpoint = bounded(&format!("{:?}", self.endpoint)),
                     tenant = bounded(&self.tenant),
                     user = self.user.as_deref().map(bounded),
-                    query = Excerpt::new(&self.audit.query(), QUERY_BYTES_MAX).to_string(),
+                    query = query_text(&Excerpt::new(&self.audit.query(), QUERY_BYTES_MAX)),
                     start = self.range.and_then(|range| time(range.0)),
                     end = self.range.and_then(|range| time(range.1)),
                     ms = took.as_millis() as u64,
                     bytes = self.audit.bytes.load(Ordering::Relaxed),
                     status = self.status,
-                    error = self.error,
+                    error = self.error.as_ref().map(query_text),
                     tags = claim(0),
                     grafana_user = claim(1),
                     dashboard = claim(2),

@@ -6,7 +6,7 @@ use axum::{body::Body, http::StatusCode};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use skald_logql::Budget;
-use skald_server::{AuditLine, Workers};
+use skald_server::{AuditLine, Workers, query_text};
 use tokio::sync::mpsc;
 
 use super::response::StreamsBody;
@@ -109,7 +109,7 @@ fn exporting(
             () = sender.closed() => Err(client_gone()),
         };
         let Err(error) = result else { return };
-        tracing::warn!(status = error.status, %error, "export failed");
+        tracing::warn!(status = error.status, error = query_text(&error), "export failed");
         if sender.send_timeout(Some(rest.format.failure(&error)), WRITE_TIMEOUT).await.is_ok() {
             tokio::time::sleep(LAST_LINE_DELAY).await;
         }

@@ -34,7 +34,7 @@ use skald_logql::{
 use skald_memory::{Memory, Owner, Part};
 use skald_server::{
     ApiError, Bounded, Dialer, Duplex, ORG_ID, REQUEST_ID, TRACEPARENT, TailClient, TailEnd, TailHandshake, Workers,
-    current_request_id, current_traceparent,
+    current_request_id, current_traceparent, query_text,
 };
 use tokio_tungstenite::{
     WebSocketStream,
@@ -224,7 +224,13 @@ async fn dial(
     is_guarded: bool,
 ) -> Result<Querier, Response> {
     let unreachable = |error: &dyn std::fmt::Display| {
-        tracing::warn!(url, %error, "cannot open a live tail at a querier, see frontend.tail_proxy_url");
+        // The parameters hold the query.
+        let url = url.split_once('?').map_or(url, |(address, _)| address);
+        tracing::warn!(
+            url,
+            error = query_text(error),
+            "cannot open a live tail at a querier, see frontend.tail_proxy_url"
+        );
         let text = format!("cannot reach a querier for the live tail: {error}");
         ApiError::query(StatusCode::BAD_GATEWAY, text).into_response()
     };

@@ -7,6 +7,7 @@ use futures::{StreamExt, TryStreamExt, future::try_join_all, stream};
 use skald_cache::Cache;
 use skald_logql::{MetricExpr, reads_clock, syntax::ast::Stage};
 use skald_model::TimeSet;
+use skald_server::query_text;
 use skald_wire::{pb, task::FreshnessTask};
 
 use super::{
@@ -101,7 +102,9 @@ pub(crate) async fn look_up(
                 return found;
             }
             // Validators span whole intervals, so the query itself may not meet what failed them.
-            Err(error) => tracing::debug!(request_id = %request.id, %error, "query runs without the results cache"),
+            Err(error) => {
+                tracing::debug!(request_id = %request.id, error = query_text(&error), "query runs without the results cache")
+            }
         }
     }
     splits.into_iter().map(CachedSplit::uncached).collect()

@@ -13,7 +13,7 @@ use skald_access::Bound;
 use skald_blob::BlobError;
 use skald_logql::Expr;
 use skald_model::TenantId;
-use skald_server::{ApiError, Audit, Bounded};
+use skald_server::{ApiError, Audit, Bounded, query_text};
 
 use super::error::{api_error, job_error};
 use crate::{
@@ -49,7 +49,7 @@ async fn save(
     audit: Audit,
     query: String,
 ) -> Result<StatusCode, ApiError> {
-    audit.detail("query", &query);
+    audit.detail("query", &query_text(&query));
     let [from, to] = ["from", "to"].map(|name| params.get(name).cloned().unwrap_or_default());
     let range = (!from.is_empty() || !to.is_empty()).then_some(SavedRange { from, to });
     let own = bound.clone();

@@ -18,7 +18,7 @@ use skald_access::Bound;
 use skald_job::Reservation;
 use skald_model::{ErrorCode, TenantId};
 use skald_rules::{GROUP_BYTES_MAX, RuleFileError, RuleGroup, check_namespace};
-use skald_server::{ApiError, Audit, Bounded, FORM_BYTES_MAX};
+use skald_server::{ApiError, Audit, Bounded, FORM_BYTES_MAX, query_text};
 
 use super::{
     bound::{confine, visible, within},
@@ -162,7 +162,7 @@ async fn put(
         api_error(StatusCode::BAD_REQUEST, text)
     })?;
     audit.detail("group", &group.name);
-    audit.detail("rules", &audited);
+    audit.detail("rules", &query_text(&audited));
     let key = GroupKey { tenant, namespace, group: group.name.clone() };
     let group = confine(&shared, &key, group, &bound).await?;
     check_limits(&shared, &key, &group).await?;

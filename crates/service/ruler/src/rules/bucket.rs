@@ -13,7 +13,7 @@ use skald_job::Reservation;
 use skald_model::TenantId;
 use skald_rules::RuleGroup;
 use skald_runtime::Clock;
-use skald_server::Workers;
+use skald_server::{Workers, query_text};
 use tokio::sync::Semaphore;
 
 use super::{GroupKey, Loaded, RuleStoreError, Source};
@@ -134,7 +134,7 @@ impl BucketRules {
         let cached = match parsed {
             Ok(group) => CachedGroup { key: key.clone(), meta, read_ms, group: Some(group), broken: false },
             Err(error) => {
-                tracing::warn!(group = %key, error, "rules in the bucket cannot be read, the last good ones hold");
+                tracing::warn!(group = %key, error = query_text(&error), "rules in the bucket cannot be read, the last good ones hold");
                 CachedGroup {
                     key: key.clone(),
                     meta,

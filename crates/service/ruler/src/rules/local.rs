@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use skald_model::{NO_AUTH_TENANT, TenantId};
 use skald_rules::{RuleFile, RuleGroup};
 use skald_runtime::blocking;
+use skald_server::query_text;
 
 use super::{GroupKey, Loaded, RuleSet, Source};
 use crate::deadline::LOAD;
@@ -139,7 +140,7 @@ impl Shared {
                 (groups, false)
             }
             Err(error) => {
-                tracing::warn!(file = %file.display(), error, "a rule file cannot be read, the last good rules hold");
+                tracing::warn!(file = %file.display(), error = query_text(&error), "a rule file cannot be read, the last good rules hold");
                 let last_valid = self.cached.lock().get(file).cloned();
                 (last_valid.unwrap_or_else(|| tolerated_groups(file)), true)
             }

@@ -7,6 +7,7 @@ use skald_model::{CommitVector, DEMOTED_VALUE};
 use skald_outliers::SLOW_CALL;
 use skald_ring::Instance;
 use skald_runtime::hedged;
+use skald_server::query_text;
 use skald_wire::{RpcError, pb};
 
 use crate::{
@@ -73,7 +74,7 @@ pub(crate) async fn fetch(
             Err(RpcError::Unavailable(reason)) => RpcError::Unavailable(format!("index gateway: {reason}")),
             Err(error) => error,
         };
-        tracing::debug!(%error, "index gateway gave no view, trying the next");
+        tracing::debug!(error = query_text(&error), "index gateway gave no view, trying the next");
         errors.push(error);
         ControlFlow::Continue(Duration::ZERO)
     };

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use skald_model::CommitVector;
 use skald_replica::{Reliance, Trust};
 use skald_ring::{Instance, Member, ReadQuorum, ReadSet};
+use skald_server::query_text;
 use skald_wire::{RpcError, StandbyRequest, api::IngesterApi, pb};
 
 use super::calls::Calls;
@@ -102,7 +103,7 @@ async fn receive<T: Send + 'static>(
             // The request is invalid, so the other ingesters would reject it too.
             Err(error @ RpcError::Invalid(_)) => return Err(error.into()),
             Err(error) => {
-                tracing::debug!(ingester = %id, %error, "ingester did not answer");
+                tracing::debug!(ingester = %id, error = query_text(&error), "ingester did not answer");
                 quorum.failed(id, error);
             }
         }
