@@ -112,12 +112,12 @@ async fn run_commands(text: &str) -> Result<()> {
 
     for (command, expect) in [
         ("import loki --config loki/loki.yaml --no-wait --config.file=first.yaml", "Lines imported: 48."),
-        ("bucket verify --config.file=first.yaml", "48 rows"),
+        ("bucket verify --config.file=first.yaml", "48 lines"),
         ("bucket repair --apply --config.file=first.yaml", "there is nothing to repair"),
         ("catalog inspect --config.file=first.yaml", "2 sections in the root"),
         ("backup create --repo backups --config.file=first.yaml", "copied and verified"),
         ("backup restore --repo backups --config.file=second.yaml", "restored "),
-        ("bucket verify --config.file=second.yaml", "48 rows"),
+        ("bucket verify --config.file=second.yaml", "48 lines"),
         ("try-rules lines.txt --labels app=a --overrides rules.yaml --config.file=first.yaml", "quiet"),
     ] {
         let output = skaldctl(folder, command).await?;

@@ -350,6 +350,8 @@ mod tests {
             ("bucket verify --quick --config.file c.yaml --config.expand-env", true),
             ("bucket verify --config.file c.yaml --folder x", false),
             ("bucket verify --config.expand-env", false),
+            ("bucket verify --tenant a --quick", false),
+            ("bucket repair --tenant a", false),
             ("bucket compact --wait --addr http://x:1", true),
             ("bucket rewrite --format 1 --from now-7d --mb-per-second 5", true),
             ("bucket rewrite --mb-per-second 0", false),

@@ -112,7 +112,7 @@ impl Catalog {
                 root
             }
             Err(CatalogError::Lost { shard }) => {
-                let reason = "has no readable root, although rows were folded: the catalog is lost";
+                let reason = "has no readable root, although lines were folded: the catalog is lost";
                 losses.push(Loss::new(keys::roots_prefix(shard), reason, LossKind::Catalog));
                 self.rebuild().await?
             }
@@ -226,7 +226,7 @@ fn compare(
             Some(&size) => audit.live.push(LiveObject { key: key.to_owned(), size, sections }),
             None => {
                 let rows: u64 = sections.iter().map(|section| section.rows).sum();
-                let reason = format!("is not there; the newest root names {rows} rows in it");
+                let reason = format!("is not there; the newest root names {rows} lines in it");
                 audit.losses.push(Loss::new(key, reason, LossKind::Folded(sections)));
             }
         }

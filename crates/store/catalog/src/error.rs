@@ -56,7 +56,7 @@ pub enum CatalogError {
     },
     /// The bucket has had roots, and none of them can be read.
     #[error(
-        "the catalog is lost: cat/{shard}/r/ has no readable root, although rows were folded; rebuild it with \
+        "the catalog is lost: cat/{shard}/r/ has no readable root, although lines were folded; rebuild it with \
          `skaldctl bucket repair`, or restore a backup"
     )]
     Lost {
@@ -88,7 +88,7 @@ pub enum CatalogError {
         bytes_max: u64,
     },
     /// A repair would give up rows that its plan did not name.
-    #[error("{key} has other unreadable rows than when the repair was planned")]
+    #[error("{key} has other unreadable lines than when the repair was planned")]
     Unplanned {
         /// Key of the object.
         key: String,

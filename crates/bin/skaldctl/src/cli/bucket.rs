@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use skald_model::TenantId;
 
 use crate::values::{self, Moment};
 
@@ -51,6 +52,16 @@ pub(crate) enum BucketCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct VerifyArgs {
+    /// Check an erasure instead: read a log query from stdin, and count this tenant's matching lines in every object,
+    /// also in replaced ones. Exits with 1 if there are any, or an object is unreadable
+    #[arg(long, value_name = "TENANT", conflicts_with = "quick", value_parser = TenantId::new)]
+    pub(crate) tenant: Option<TenantId>,
+    #[command(flatten)]
+    pub(crate) check: CheckArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct CheckArgs {
     /// Read only the directory at the end of each object instead of every page
     #[arg(long)]
     pub(crate) quick: bool,
@@ -64,7 +75,7 @@ pub(crate) struct RepairArgs {
     #[arg(long, alias = "yes")]
     pub(crate) apply: bool,
     #[command(flatten)]
-    pub(crate) check: VerifyArgs,
+    pub(crate) check: CheckArgs,
 }
 
 #[derive(Debug, Args)]

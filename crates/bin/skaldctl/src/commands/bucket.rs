@@ -2,6 +2,7 @@
 
 mod compact;
 mod dismiss;
+mod erasure;
 mod examine;
 mod repair;
 mod rewrite;

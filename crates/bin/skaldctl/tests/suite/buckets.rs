@@ -81,10 +81,10 @@ async fn intact_bucket_passes() {
     let last = run.stdout.lines().last().unwrap();
     assert_eq!(
         last,
-        "80 rows in 2 objects can be read; 0 missing, 0 damaged, 0 orphaned, 0 windows overlap, 1 not folded yet"
+        "80 lines in 2 objects can be read; 0 missing, 0 damaged, 0 orphaned, 0 windows overlap, 1 not folded yet"
     );
     let quick = bucket.run("bucket verify --quick").await;
-    assert!(quick.code == Some(0) && quick.stdout.contains("80 rows in 2 objects are named"), "{quick:?}");
+    assert!(quick.code == Some(0) && quick.stdout.contains("80 lines in 2 objects are named"), "{quick:?}");
 }
 
 #[tokio::test]
@@ -93,7 +93,7 @@ async fn damage_is_found_named_and_repaired() {
     let root = keys::root_key(0, 1);
     // Key; whether to delete the file or to corrupt one byte; expected output; whether `--quick` also detects it.
     let cases = [
-        (FOLDED, true, "missing      seg/0/20260101/FOLDED: is not there; the newest root names 40 rows", true),
+        (FOLDED, true, "missing      seg/0/20260101/FOLDED: is not there; the newest root names 40 lines", true),
         (FOLDED, false, "damaged      seg/0/20260101/FOLDED: ", false),
         (flushed.as_str(), false, "damaged      log/alive/00000000000000000002: ", false),
         (root.as_str(), false, "missing      cat/0/r/fffffffffffffffe: ", true),
@@ -114,12 +114,12 @@ async fn damage_is_found_named_and_repaired() {
         let run = bucket.run("bucket verify").await;
         assert_eq!(run.code, Some(1), "{key}: {run:?}");
         assert!(run.stdout.contains(message) && run.stderr.contains("skaldctl bucket repair"), "{key}: {run:?}");
-        assert_eq!(run.stderr.contains("error: rows are lost"), [FOLDED, &flushed].contains(&key), "{run:?}");
+        assert_eq!(run.stderr.contains("error: lines are lost"), [FOLDED, &flushed].contains(&key), "{run:?}");
         assert_eq!(bucket.run("bucket verify --quick").await.code == Some(1), quick_detects, "{key}");
 
         let before = bucket.store.list("", None, 100).await.unwrap();
         let plan = bucket.run("bucket repair").await;
-        let rows = if [FOLDED, &flushed].contains(&key) { "gives up 40 rows" } else { "gives up no rows" };
+        let rows = if [FOLDED, &flushed].contains(&key) { "gives up 40 lines" } else { "gives up no lines" };
         assert!(
             plan.code == Some(0) && [key, rows, "--apply"].iter().all(|part| plan.stdout.contains(part)),
             "{plan:?}"
@@ -144,9 +144,9 @@ async fn a_damaged_full_text_index_loses_no_rows() {
     fs::write(bucket.file(FOLDED), body).unwrap();
     let run = bucket.run("bucket verify").await;
     assert!(run.code == Some(1) && run.stdout.contains("full-text index at byte"), "{run:?}");
-    assert!(run.stderr.contains("some queries are slower, but all rows can be read"), "{run:?}");
+    assert!(run.stderr.contains("some queries are slower, but all lines can be read"), "{run:?}");
     let repaired = bucket.run("bucket repair --apply").await;
-    assert!(repaired.stdout.contains("gives up no rows"), "{repaired:?}");
+    assert!(repaired.stdout.contains("gives up no lines"), "{repaired:?}");
     assert_eq!(bucket.run("bucket verify").await.code, Some(0));
 }
 

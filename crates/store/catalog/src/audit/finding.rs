@@ -56,12 +56,12 @@ impl Loss {
 
     pub(super) fn of_flaw(flaw: Flaw) -> Self {
         let state = if flaw.kind == FlawKind::Corrupt { "is damaged" } else { "is not there" };
-        Self::new(flaw.key.clone(), format!("{state}; no rows are lost"), LossKind::Flaw(flaw))
+        Self::new(flaw.key.clone(), format!("{state}; no lines are lost"), LossKind::Flaw(flaw))
     }
 
     pub(super) fn of_record(record: LossRecord) -> Self {
         let key = record.subject.object().map_or_else(|| record.subject.to_string(), str::to_owned);
-        Self::new(key, format!("{}; queries for its rows fail", record.cause), LossKind::Recorded(record))
+        Self::new(key, format!("{}; queries for its lines fail", record.cause), LossKind::Recorded(record))
     }
 
     /// Whether it can cost readers rows.

@@ -88,11 +88,11 @@ async fn every_object_has_its_role() {
 async fn missing_objects_are_reported() {
     // deleted key | expected reason
     let cases = [
-        ("seg/0/20261118/x", "names 10 rows in it"),
+        ("seg/0/20261118/x", "names 10 lines in it"),
         ("log/a/00000000000000000003", "a/4 is"),
-        ("log/b/00000000000000000002", "no rows are lost"),
-        ("writers/a", "no rows are lost"),
-        ("cat/0/r/fffffffffffffffd", "no rows are lost"),
+        ("log/b/00000000000000000002", "no lines are lost"),
+        ("writers/a", "no lines are lost"),
+        ("cat/0/r/fffffffffffffffd", "no lines are lost"),
     ];
     for (key, reason) in cases {
         let losses = bucket(&[key], &[]).await.losses;

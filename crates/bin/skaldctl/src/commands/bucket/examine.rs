@@ -5,10 +5,10 @@ use indicatif::{ProgressBar, ProgressStyle};
 use skald_blob::BlobError;
 use skald_catalog::{Audit, Catalog, GRACE, LiveObject, Loss, LossKind, ObjectCheck, check_object, keys};
 
-use crate::session::Session;
+use crate::{notes::Notes, session::Session};
 
 /// Concurrent reads of whole objects. They hide the bucket's latency, and each takes up to 128 MB of memory.
-const OBJECT_READS_MAX: usize = 4;
+pub(super) const OBJECT_READS_MAX: usize = 4;
 
 /// Concurrent reads with `--quick`, which reads only the end of each object.
 const QUICK_READS_MAX: usize = 32;
@@ -26,10 +26,10 @@ pub(super) struct Findings {
 
 /// Examines the bucket. `quick` reads only the directories.
 pub(super) async fn examine(session: &Session, catalog: &Catalog, quick: bool) -> anyhow::Result<Findings> {
-    let listing = progress(session, None);
+    let listing = progress(session.notes, None);
     let mut audit = catalog.audit(GRACE).await?;
     listing.finish_and_clear();
-    let bar = progress(session, Some(audit.live.iter().map(|live| live.size).sum()));
+    let bar = progress(session.notes, Some(audit.live.iter().map(|live| live.size).sum()));
     let mut rows = 0;
     let mut damaged = Vec::new();
     let mut is_damage_harmless = true;
@@ -90,8 +90,8 @@ async fn check(catalog: &Catalog, live: &LiveObject, quick: bool) -> anyhow::Res
 }
 
 /// A progress bar on stderr, drawn only on a terminal.
-fn progress(session: &Session, bytes: Option<u64>) -> ProgressBar {
-    if session.notes.quiet {
+pub(super) fn progress(notes: Notes, bytes: Option<u64>) -> ProgressBar {
+    if notes.quiet {
         return ProgressBar::hidden();
     }
     let (bar, template) = match bytes {

@@ -53,16 +53,16 @@ pub(crate) async fn repair(session: &Session, args: &RepairArgs) -> anyhow::Resu
 fn describe(step: &Step) -> String {
     let (verb, detail) = match &step.action {
         Action::Rebuild => ("rebuild", "from the directories of the objects".to_owned()),
-        Action::Fix(flaw) if !flaw.has_copy() => ("remove", "it has no copy, and no rows depend on it".to_owned()),
+        Action::Fix(flaw) if !flaw.has_copy() => ("remove", "it has no copy, and no lines depend on it".to_owned()),
         Action::Fix(_) | Action::FixLedger => ("rewrite", "its content is known".to_owned()),
         Action::Note(_) => ("record", "no reader needs it".to_owned()),
         Action::Forget(_) => {
             ("forget", "these delete requests no longer apply, unless a backup returns them".to_owned())
         }
-        Action::Refer(_) => ("heal", "its rows have copies, from which a compactor heals it".to_owned()),
-        Action::Salvage(_) if step.given_up().is_empty() => ("rewrite", "all its rows can be read".to_owned()),
-        Action::Salvage(_) => ("give up", "these rows cannot be read; its other rows are kept".to_owned()),
-        Action::GiveUp(_) => ("give up", "these rows cannot be read; copies in other objects are kept".to_owned()),
+        Action::Refer(_) => ("heal", "its lines have copies, from which a compactor heals it".to_owned()),
+        Action::Salvage(_) if step.given_up().is_empty() => ("rewrite", "all its lines can be read".to_owned()),
+        Action::Salvage(_) => ("give up", "these lines cannot be read; its other lines are kept".to_owned()),
+        Action::GiveUp(_) => ("give up", "these lines cannot be read; copies in other objects are kept".to_owned()),
         Action::Requeue(objects) => ("requeue", format!("{} unread objects move into a new log", objects.len())),
     };
     format!("{verb:<13}{}: {detail}\n{}", step.key, extent_lines(step.given_up()))
@@ -70,8 +70,8 @@ fn describe(step: &Step) -> String {
 
 fn summary(steps: &[Step]) -> String {
     match steps.iter().flat_map(Step::given_up).map(|extent| extent.rows).sum::<Option<u64>>() {
-        Some(0) => "the plan gives up no rows".to_owned(),
-        Some(rows) => format!("the plan gives up {rows} rows"),
-        None => "the plan gives up an unknown number of rows".to_owned(),
+        Some(0) => "the plan gives up no lines".to_owned(),
+        Some(rows) => format!("the plan gives up {rows} lines"),
+        None => "the plan gives up an unknown number of lines".to_owned(),
     }
 }

@@ -9,8 +9,8 @@ use crate::{cli::BucketArgs, error::mark_closed_output, session::Session, termin
 /// One indented line for each extent.
 pub(super) fn extent_lines(extents: &[Extent]) -> String {
     let lines = extents.iter().map(|extent| match extent.rows {
-        Some(rows) => format!("{:15}{rows} rows of {extent}\n", ""),
-        None => format!("{:15}rows of {extent}\n", ""),
+        Some(rows) => format!("{:15}{rows} lines of {extent}\n", ""),
+        None => format!("{:15}lines of {extent}\n", ""),
     });
     lines.collect()
 }

@@ -4,10 +4,11 @@
 use std::{collections::HashSet, fmt::Write as _, io::Write as _};
 
 use anstyle::Style;
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use skald_catalog::{Audit, Catalog, Extent, Loss, LossKind, Role, SHARD_ZERO};
 
 use super::{
+    erasure,
     examine::{Findings, examine},
     text::{extent_lines, loss_lines, repair_command},
     window_filters,
@@ -15,7 +16,7 @@ use super::{
 use crate::{
     bucket,
     cli::VerifyArgs,
-    error::mark_closed_output,
+    error::{Usage, mark_closed_output},
     session::Session,
     table::{self, Align},
     terminal,
@@ -26,7 +27,12 @@ use crate::{
 ///
 /// # Errors
 /// If the bucket cannot be read, needs repair, or writing to stdout fails.
-pub(crate) async fn verify(session: &Session, args: &VerifyArgs) -> anyhow::Result<()> {
+pub(crate) async fn verify(session: &Session, VerifyArgs { tenant, check: args }: &VerifyArgs) -> anyhow::Result<()> {
+    if let Some(tenant) = tenant {
+        return erasure::verify(session, &args.bucket, tenant).await;
+    }
+    // The success of the ordinary check must not pass for that of an erasure.
+    ensure!(!session.stdin, Usage("a query on stdin needs --tenant".to_owned()));
     let catalog = Catalog::new(bucket::open(&args.bucket)?, SHARD_ZERO);
     let findings = examine(session, &catalog, args.quick).await?;
     let audit = &findings.audit;
@@ -45,11 +51,11 @@ pub(crate) async fn verify(session: &Session, args: &VerifyArgs) -> anyhow::Resu
         return Ok(());
     }
     let verdict = if !findings.is_damage_harmless || audit.losses.iter().any(Loss::costs_rows) {
-        "rows are lost unless they have copies"
+        "lines are lost unless they have copies"
     } else if missing > 0 {
-        "the catalog is damaged, but all rows can be read"
+        "the catalog is damaged, but all lines can be read"
     } else {
-        "some queries are slower, but all rows can be read"
+        "some queries are slower, but all lines can be read"
     };
     let command = repair_command(&args.bucket);
     bail!("{verdict}: {missing} objects are missing or unreadable, {damaged} are damaged. For a plan, run: {command}")
@@ -85,7 +91,7 @@ fn remarks(audit: &Audit, session: &Session) -> String {
         .iter()
         .map(|meta| format!("orphaned     {}: {} that no root names\n", meta.key, table::bytes(meta.size)));
     let overlaps = audit.overlaps.iter().map(|overlap| {
-        format!("overlapping  {}: {} sections may hold copies of rows\n", overlap.key, overlap.sections)
+        format!("overlapping  {}: {} sections may hold copies of lines\n", overlap.key, overlap.sections)
     });
     history.chain(unread).chain(orphans).chain(overlaps).collect()
 }
@@ -109,7 +115,7 @@ fn inventory(audit: &Audit, session: &Session) -> String {
 fn describe(role: Role) -> (&'static str, &'static str) {
     match role {
         Role::Folded => ("folded", "merged: no copies within a run"),
-        Role::Flushed => ("flushed", "not folded yet: copies of rows are not merged"),
+        Role::Flushed => ("flushed", "not folded yet: copies of lines are not merged"),
         Role::Superseded => ("superseded", "kept for readers of older roots, then deleted"),
         Role::Unreferenced => ("unnamed", "of a fold or merge under way, or of one that did not commit"),
         Role::Catalog => ("catalog", "roots, pages, seals, registrations, records"),
@@ -122,7 +128,7 @@ fn conclusion(findings: &Findings, quick: bool) -> String {
     let unmerged = audit.roles.get(&Role::Flushed).map_or(0, |(count, _)| *count);
     let read = if quick { "are named by whole directories" } else { "can be read" };
     format!(
-        "{} rows in {} objects {read}; {} missing, {} damaged, {} orphaned, {} windows overlap, {unmerged} not folded yet\n",
+        "{} lines in {} objects {read}; {} missing, {} damaged, {} orphaned, {} windows overlap, {unmerged} not folded yet\n",
         findings.rows,
         audit.live.len(),
         objects(&audit.losses),
