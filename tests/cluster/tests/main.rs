@@ -9,6 +9,7 @@ mod availability;
 mod closed;
 mod demoted_labels;
 mod dependencies;
+mod erasure;
 mod folds;
 mod formats;
 mod identity;

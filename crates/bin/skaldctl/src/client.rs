@@ -12,7 +12,7 @@ use anyhow::{Context, anyhow};
 use bytes::Bytes;
 use reqwest::{
     Method, RequestBuilder, Response, StatusCode, Upgraded, Url,
-    header::{self, HeaderValue},
+    header::{self, HeaderMap, HeaderValue},
     redirect::{Action, Attempt, Policy},
 };
 use serde::de::DeserializeOwned;
@@ -217,12 +217,14 @@ impl Client {
         error_for_status(self.send(request).await?).await.map(|_| ())
     }
 
-    /// Sends a request whose parameters are in the URL, and ignores the response body.
+    /// Sends a request whose parameters are in the URL, and returns the headers of the response.
     ///
     /// # Errors
     /// If the server is unreachable or returns an error ([`ServerError`]).
-    pub(crate) async fn call(&self, method: Method, path: &str, params: Params<'_>) -> anyhow::Result<()> {
-        self.write(method, &format!("{path}?{}", query_string(&params)), String::new()).await
+    pub(crate) async fn call(&self, method: Method, path: &str, params: Params<'_>) -> anyhow::Result<HeaderMap> {
+        let url = self.url(&format!("{path}?{}", query_string(&params)));
+        let request = self.http.request(method, url).body(String::new()).timeout(self.timeout);
+        Ok(error_for_status(self.send(request).await?).await?.headers().clone())
     }
 
     /// Posts an empty body to `path` and returns the response as text. There is no timeout.

@@ -58,7 +58,7 @@ fn is_output_closed(failure: &anyhow::Error) -> bool {
 }
 
 /// Joins the chain of causes, skipping those already contained in the text.
-fn text(failure: &anyhow::Error) -> String {
+pub(crate) fn text(failure: &anyhow::Error) -> String {
     let mut text = String::new();
     for cause in failure.chain().map(ToString::to_string) {
         if text.is_empty() {

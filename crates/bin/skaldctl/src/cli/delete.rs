@@ -7,7 +7,7 @@ use super::{RangeArgs, range::RequireRange};
 /// Subcommands of `delete`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DeleteCommand {
-    /// Delete the lines of a log query in a range, including its end
+    /// Delete the lines of a log query in a range, including its end. Prints the ID of the request, and the number of lines
     Create(DeleteCreateArgs),
     /// List the tenant's delete requests
     List,
@@ -27,6 +27,9 @@ pub(crate) enum DeleteCommand {
 pub(crate) struct DeleteCreateArgs {
     /// For example '{app="shop"} |= "password"'
     pub(crate) query: String,
+    /// Only count the lines, and show the newest five; needs the right to query
+    #[arg(long)]
+    pub(crate) dry_run: bool,
     /// Maximum time range of the parts into which a Loki server splits the request
     #[arg(long, value_name = "DURATION")]
     pub(crate) max_interval: Option<String>,

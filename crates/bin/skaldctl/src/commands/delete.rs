@@ -1,18 +1,20 @@
 //! `delete`: creates, lists and cancels delete requests.
 
-use std::{io::Write, time::Duration};
+mod count;
+mod create;
+
+use std::io::Write;
 
 use jiff::tz::TimeZone;
 use reqwest::Method;
 use serde_json::Value;
 
 use crate::{
-    cli::{DeleteCommand, DeleteCreateArgs},
+    cli::DeleteCommand,
     error::mark_closed_output,
     session::Session,
     terminal,
-    time::rfc3339_nanos,
-    values::{Mode, Moment, TimestampFormat},
+    values::{Mode, TimestampFormat},
 };
 
 const PATH: &str = "loki/api/v1/delete";
@@ -23,7 +25,7 @@ const PATH: &str = "loki/api/v1/delete";
 /// If a request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, command: &DeleteCommand) -> anyhow::Result<()> {
     match command {
-        DeleteCommand::Create(args) => create(session, args).await,
+        DeleteCommand::Create(args) => create::create(session, args).await,
         DeleteCommand::List => list(session).await,
         DeleteCommand::Cancel { request_id, force } => {
             let mut params = vec![("request_id", request_id.clone())];
@@ -33,21 +35,6 @@ pub(crate) async fn run(session: &Session, command: &DeleteCommand) -> anyhow::R
             Ok(())
         }
     }
-}
-
-async fn create(session: &Session, args: &DeleteCreateArgs) -> anyhow::Result<()> {
-    let range = args.range.resolve(session.now, &session.zone)?;
-    let [start, end] = [range.start, range.end].map(|nanos| rfc3339_nanos(nanos, &TimeZone::UTC));
-    let mut params = vec![("query", args.query.clone()), ("start", start.clone())];
-    // The server refuses an end in its future, so the present is left to its own clock.
-    params.extend((args.range.to != Moment::BeforeNow(Duration::ZERO)).then(|| ("end", end.clone())));
-    params.extend(args.max_interval.iter().filter(|text| !text.is_empty()).map(|text| ("max_interval", text.clone())));
-    session.client.call(Method::POST, PATH, params).await?;
-    session.notes.print(&format!("a delete request from {start} to {end} is created"));
-    if session.is_logcli {
-        writeln!(terminal::stdout(), "Delete request created successfully").map_err(mark_closed_output)?;
-    }
-    Ok(())
 }
 
 async fn list(session: &Session) -> anyhow::Result<()> {

@@ -47,7 +47,7 @@ async fn count(session: &Session, log: &LogExpr, range: Range) -> anyhow::Result
 /// Returns the query that counts the lines in `range`, and the time at which to evaluate it.
 ///
 /// LogQL's ranges are whole milliseconds. The rounding moves a bound that is not, such as the current time.
-fn count_query(log: &LogExpr, Range { start, end }: Range) -> (String, i64) {
+pub(super) fn count_query(log: &LogExpr, Range { start, end }: Range) -> (String, i64) {
     const MILLISECOND: i64 = 1_000_000;
     let millis = (end.saturating_sub(start) - 1) / MILLISECOND + 1;
     let end = if start % MILLISECOND == 0 { start.saturating_add(millis.saturating_mul(MILLISECOND)) } else { end };

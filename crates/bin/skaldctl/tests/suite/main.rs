@@ -5,6 +5,8 @@ mod buckets;
 mod command_line;
 mod comparing;
 mod copying;
+mod deleting;
+mod erasure;
 mod exploring;
 mod importing;
 mod logcli;

@@ -19,9 +19,9 @@ use serde::{Deserialize, Serialize};
 use skald_access::Bound;
 use skald_catalog::DeleteRequest;
 use skald_limits::{DeletionMode, DemoteLabels, Period};
-use skald_logql::{Expr, anchoring, parse_stored, syntax::ast::Stage};
+use skald_logql::{Expr, anchoring, parse_stored};
 use skald_model::{TenantId, Timestamp};
-use skald_retention::{Deletion, check_cost};
+use skald_retention::{Deletion, check_cost, parse_request};
 use skald_server::{ApiError, Bounded, JobError};
 
 use super::common::{Api, Seconds, bad_request, bad_time, catalog_error, parse_time};
@@ -194,32 +194,10 @@ async fn cancel(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Returns Loki's message for a query that is no log selector, with the reason if that is an inner query.
-fn invalid_query(query: &str) -> String {
-    let has_inner = skald_logql::parse_allow_empty(query).is_ok_and(|expr| !expr.inner_queries().is_empty());
-    format!("invalid query expression{}", if has_inner { ": a delete request cannot have an inner query" } else { "" })
-}
-
 impl Params {
     /// Validates a new request. Returns its first and last timestamp, or Loki's error message.
     fn check(&self, now: Timestamp) -> Result<(Timestamp, Timestamp), String> {
-        if self.query.is_empty() {
-            return Err("query not set".into());
-        }
-        let log = parse_stored(&self.query).map_err(|_| invalid_query(&self.query))?;
-        // A request is kept for good, and every version must read it.
-        if log.stages.iter().any(Stage::reads_arrays) {
-            return Err("a delete request cannot use [*]".into());
-        }
-        if log.stages.iter().any(|stage| matches!(stage, Stage::Search(_))) {
-            return Err("a delete request cannot have a search stage: use line filters and label filters".into());
-        }
-        if log.stages.iter().any(|stage| matches!(stage, Stage::Fields(_))) {
-            return Err("a delete request cannot have a fields stage: use json, logfmt or pattern".into());
-        }
-        if let Some(name) = log.literal_alias() {
-            return Err(format!("a delete request cannot use {name}, which works only in queries"));
-        }
+        let log = parse_request(&self.query)?;
         if self.start.is_empty() {
             return Err("start time not set".into());
         }

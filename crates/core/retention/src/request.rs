@@ -1,0 +1,34 @@
+//! The queries that a new delete request may have.
+
+use skald_logql::{LogExpr, parse_allow_empty, parse_stored, syntax::ast::Stage};
+
+/// Parses the query of a new delete request.
+///
+/// # Errors
+/// The reason why it is refused, in Loki's words if Loki refuses it too.
+pub fn parse_request(query: &str) -> Result<LogExpr, String> {
+    if query.is_empty() {
+        return Err("query not set".into());
+    }
+    let log = parse_stored(query).map_err(|_| invalid_query(query))?;
+    // A request is kept for good, and every version must read it.
+    if log.stages.iter().any(Stage::reads_arrays) {
+        return Err("a delete request cannot use [*]".into());
+    }
+    if log.stages.iter().any(|stage| matches!(stage, Stage::Search(_))) {
+        return Err("a delete request cannot have a search stage: use line filters and label filters".into());
+    }
+    if log.stages.iter().any(|stage| matches!(stage, Stage::Fields(_))) {
+        return Err("a delete request cannot have a fields stage: use json, logfmt or pattern".into());
+    }
+    if let Some(name) = log.literal_alias() {
+        return Err(format!("a delete request cannot use {name}, which works only in queries"));
+    }
+    Ok(log)
+}
+
+/// Returns Loki's message for a query that is no log selector, with the reason if that is an inner query.
+fn invalid_query(query: &str) -> String {
+    let has_inner = parse_allow_empty(query).is_ok_and(|expr| !expr.inner_queries().is_empty());
+    format!("invalid query expression{}", if has_inner { ": a delete request cannot have an inner query" } else { "" })
+}
