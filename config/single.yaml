@@ -8,8 +8,10 @@
 auth_enabled: false
 
 server:
+  # Nobody must log in, so only this machine is let in. 0.0.0.0 opens the ports to other machines.
+  http_listen_address: 127.0.0.1
   http_listen_port: 3100 # pushes, queries, status pages
-  grpc_listen_port: 9095 # calls between services; unused within a single process
+  grpc_listen_port: 9095 # OpenTelemetry exporters; in a cluster also the calls between processes
 
 common:
   path_prefix: ./data # the write-ahead log in wal/, stored objects in objects/

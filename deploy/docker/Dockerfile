@@ -40,6 +40,8 @@ COPY --from=build /out /
 USER 10001:10001
 WORKDIR /var/lib/skald
 VOLUME /var/lib/skald
+# A published port does not reach the container's loopback, on which a server without a file would listen.
+ENV SKALD_ALL_ADDRESSES=true
 # HTTP, gRPC, gossip.
 EXPOSE 3100 9095 7946
 # An ingester takes minutes to get ready if it replays a long write-ahead log, or has lost its volume.

@@ -14,7 +14,7 @@ services:
     environment:
       S3_ACCESS_KEY: skald
       S3_SECRET_KEY: skald-development
-    ports: ["3100:3100"]
+    ports: ["127.0.0.1:3100:3100"]
     volumes:
       - ./skald.yaml:/etc/skald/config.yaml:ro
       - skald-data:/var/lib/skald

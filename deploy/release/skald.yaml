@@ -11,7 +11,7 @@ server:
   # There is no authentication: anyone who reaches this port can query and push. 0.0.0.0 opens it to other machines.
   http_listen_address: 127.0.0.1
   http_listen_port: 3100
-  grpc_listen_address: 127.0.0.1 # calls between the processes of a cluster
+  grpc_listen_address: 127.0.0.1 # OpenTelemetry exporters; in a cluster also the calls between processes
 
 common:
   # Holds the write-ahead log in wal/ and objects in objects/. Another directory needs ReadWritePaths= in the unit.

@@ -81,7 +81,9 @@ async fn without_a_configuration_nothing_is_lost_by_a_restart() -> Result<()> {
             format!("query     {url}/loki/api/v1/query_range"),
             format!("open      {url}/  to search your logs, or to load an example\n"),
             format!("data      {}\n", folder.path().join("data").display()),
-            format!("listens   on {address}:3100. Nobody must log in, but only this machine reaches it\n"),
+            format!("listens   on {address}:3100. Nobody must log in, but only this machine reaches it.\n"),
+            "-server.http_listen_address=0.0.0.0 opens it to other machines\n".to_owned(),
+            format!("gRPC      on {address}:9095, for OpenTelemetry exporters\n"),
         ] {
             ensure!(text.contains(&place), "{place} is not in {text}");
         }

@@ -431,6 +431,7 @@ pub(crate) async fn users_are_tenants(cluster: &Cluster) -> Result<()> {
     let request = Access::default().http()?.build()?.get(url).header("x-scope-orgid", "another");
     let response = request.basic_auth("deploy", Some("let-me-in")).send().await?.text().await?;
     ensure!(response.contains("gateway"), "not the labels of the user's tenant: {response}");
+    saved_credentials_serve_only_the_own_page(&gateway).await?;
 
     for (password, expect) in [(None, "401"), (Some("let-me-in"), "0")] {
         let status = gateway.export(&Access::default(), password, "another", "of the user").await?;
@@ -439,5 +440,20 @@ pub(crate) async fn users_are_tenants(cluster: &Cluster) -> Result<()> {
     let open = Gateway::start(cluster, &[]).await?;
     let (own, other) = (exported(&open, "deploy").await?, exported(&open, "another").await?);
     ensure!(own == ["of the user"] && other.is_empty(), "{own:?} for the user, {other:?} for the header");
+    Ok(())
+}
+
+/// Sends the headers of a browser over plain HTTP, where only `Origin` tells the sites apart.
+async fn saved_credentials_serve_only_the_own_page(gateway: &Gateway) -> Result<()> {
+    let client = Access::default().http()?.build()?;
+    let url = |path| format!("{}/loki/api/v1/{path}?query={{app=\"gateway\"}}", gateway.url);
+    for (origin, expect) in [(gateway.url.as_str(), [200, 101]), ("http://other.test", [403, 403])] {
+        let tail = client.get(url("tail")).header("connection", "upgrade").header("upgrade", "websocket");
+        let tail = tail.header("sec-websocket-version", "13").header("sec-websocket-key", "AAAAAAAAAAAAAAAAAAAAAA==");
+        for (request, expect) in [client.post(url("query_range")), tail].into_iter().zip(expect) {
+            let response = request.basic_auth("deploy", Some("let-me-in")).header("origin", origin).send().await?;
+            ensure!(response.status() == expect, "from {origin}: {response:?}");
+        }
+    }
     Ok(())
 }

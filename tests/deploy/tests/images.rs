@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 use serde_json::Value;
+use skald_config::{Config, Program};
 use skald_deploy_tests::{read, root};
 
 const FOLDER: &str = "deploy/docker";
@@ -121,7 +122,7 @@ fn the_compose_file_is_consistent() -> Result<()> {
     let skald = &compose.services["skald"];
     ensure!(skald.read_only && skald.cap_drop == ["ALL"] && skald.tmpfs == ["/tmp"], "skald may do too much");
     ensure!(skald.security_opt == ["no-new-privileges:true"] && skald.stop_grace_period.is_some());
-    ensure!(skald.restart.is_some() && skald.entrypoint.is_none() && skald.ports == ["3100:3100"]);
+    ensure!(skald.restart.is_some() && skald.entrypoint.is_none() && skald.ports == ["127.0.0.1:3100:3100"]);
     let minio = &compose.services["minio"];
     ensure!(minio.entrypoint.as_ref().is_some_and(|words| words.iter().any(|word| word.contains("/data/skald"))));
     for (ours, theirs) in [("S3_ACCESS_KEY", "MINIO_ROOT_USER"), ("S3_SECRET_KEY", "MINIO_ROOT_PASSWORD")] {
@@ -186,6 +187,28 @@ fn the_image_has_pinned_bases_and_does_not_run_as_root() -> Result<()> {
         let tag = argument.rsplit('/').next().and_then(|last| last.split_once(':'));
         ensure!(tag.is_some_and(|(_, tag)| tag != "latest"), "{argument} is not pinned");
     }
+    Ok(())
+}
+
+#[test]
+fn the_image_listens_on_all_addresses_and_is_published_on_loopback() -> Result<()> {
+    let all = instructions(&read(&format!("{FOLDER}/Dockerfile"))?);
+    let last_stage = all.iter().rev().take_while(|line| !line.starts_with("FROM "));
+    let env: BTreeMap<_, _> = last_stage.filter_map(|line| line.strip_prefix("ENV ")?.split_once('=')).collect();
+    let lookup = |name: &str| env.get(name).map(ToString::to_string);
+    let loaded = Config::load_with(Program::Server, [], lookup, |path| std::fs::read_to_string(path))?;
+    ensure!(loaded.config.server.http_listen_address.is_empty(), "a published port would not reach the server");
+
+    for name in ["docker-compose.yaml", "docker-compose.cluster.yaml", "docker-compose.closed.yaml"] {
+        let file = yaml(name)?;
+        let services = file["services"].as_object().context("no services")?.values();
+        for port in services.filter_map(|service| service["ports"].as_array()).flatten() {
+            ensure!(port.as_str().is_some_and(|port| port.starts_with("127.0.0.1:")), "{name} publishes {port}");
+        }
+    }
+    let guide = read("docs/docker-compose.md")?;
+    let run = guide.lines().find(|line| line.starts_with("docker run ")).context("no docker run")?;
+    ensure!(run.contains(" -p 127.0.0.1:3100:3100 "), "{run}");
     Ok(())
 }
 

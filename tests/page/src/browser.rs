@@ -86,10 +86,18 @@ impl Browser {
     /// # Errors
     /// If the browser does not start.
     pub async fn start(width: u32, height: u32) -> Result<Self> {
+        Self::start_with(width, height, &[]).await
+    }
+
+    /// Like [`Browser::start`], with more `flags` for Chromium.
+    ///
+    /// # Errors
+    /// If the browser does not start.
+    pub async fn start_with(width: u32, height: u32, flags: &[&str]) -> Result<Self> {
         let folder = tempfile::tempdir().context("a folder")?;
         let (driver, port) = driver(folder.path()).await?;
         let http = client();
-        let mut arguments = ARGUMENTS.to_vec();
+        let mut arguments = [&ARGUMENTS[..], flags].concat();
         // Chromium's sandbox does not work as root.
         if fs::metadata("/proc/self").context("/proc")?.uid() == 0 {
             arguments.push("--no-sandbox");

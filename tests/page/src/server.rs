@@ -41,6 +41,11 @@ impl Skald {
         Ok(server)
     }
 
+    /// The loopback address of all its ports.
+    pub fn address(&self) -> Ipv4Addr {
+        self.address
+    }
+
     /// URL of the web UI.
     pub fn url(&self) -> String {
         format!("http://{}:3100", self.address)

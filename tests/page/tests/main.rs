@@ -11,6 +11,7 @@ mod grafana;
 mod looking;
 mod notices;
 mod numbers;
+mod other_sites;
 mod returning;
 mod rules;
 mod searching;

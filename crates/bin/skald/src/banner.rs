@@ -26,16 +26,20 @@ pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_pag
     };
     let keep = match is_open {
         _ if has_users => "",
-        true => {
-            ": whoever reaches it can read and push.\n            -server.http_listen_address=127.0.0.1 keeps it to this machine"
+        true => ": whoever reaches it can read and push.\n            -auth.users_file adds a login",
+        false => {
+            ", but only this machine reaches it.\n            -server.http_listen_address=0.0.0.0 opens it to other machines"
         }
-        false => ", but only this machine reaches it",
     };
     let callers = match &config.server.grpc_tls_config {
         own if own.has_cert() && !own.client_auth_type.requires() => "with TLS and without a login",
         own if own.has_cert() || config.cluster_tls.enabled => "which must show a certificate",
         _ if has_users => "without a login",
         _ => "without a login as well",
+    };
+    let calls = match config.is_standalone() {
+        true => "OpenTelemetry exporters".to_owned(),
+        false => format!("calls between processes, {callers}"),
     };
     let data = std::path::absolute(&config.common.path_prefix).unwrap_or_else(|_| config.common.path_prefix.clone());
     let tenants = match config.auth_enabled {
@@ -52,7 +56,7 @@ Skald is running, everything in one process.
   query     {url}/loki/api/v1/query_range, or {url} as a Loki data source in Grafana
   data      {data}
   listens   on {listens}. {access}{keep}
-  gRPC      on {grpc}, for calls between processes, {callers}{build}
+  gRPC      on {grpc}, for {calls}{build}
 
 {first_steps}
 Without a configuration file {tenants}the limits are

@@ -61,7 +61,11 @@ pub(crate) async fn run(specs: &[RoleSpec], loaded: Loaded) -> Result<()> {
     let skaldctl = Skaldctl::find().await;
     notices::add(&mut process, &loaded, &skaldctl).await;
     api::add(&mut process);
-    let Process { shared, mount, when_serving, before_closing, .. } = process;
+    let Process { shared, mut mount, when_serving, before_closing, .. } = process;
+    // Internal services have no login, and only peers need them: the roles of one process call each other directly.
+    if config.is_standalone() {
+        mount.grpc = tonic::service::RoutesBuilder::default();
+    }
     let has_page = mount.home.is_some();
     server.mount(mount).await;
     when_serving.into_iter().for_each(|step| step());

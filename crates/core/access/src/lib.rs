@@ -5,7 +5,7 @@
 //! - [`Requirement`]: the right that each route requires. [`User::authorize`] authorizes a request.
 //! - [`Bound`]: the matchers that become part of every selector of a user.
 //! - [`Excerpt`]: bounded values for the audit log.
-//! - [`Browser`]: detection of cross-site requests.
+//! - [`Browser`]: detection of cross-site requests and DNS rebinding.
 //!
 //! Files, HTTP, threads and the clock are in `skald-server`; time and random bytes come in as arguments.
 

@@ -5,7 +5,12 @@ use std::path::{Path, PathBuf};
 use crate::{Backend, Config, Problem, short_period_warning};
 
 /// Fills in the derived settings that were not set explicitly.
-pub(crate) fn derive(config: &mut Config, replicas_are_set: bool) {
+pub(crate) fn derive(config: &mut Config, replicas_are_set: bool, prefers_loopback: bool) {
+    // Without users, whoever reaches the port can read and delete. But peers must reach each other.
+    let is_private = prefers_loopback && !config.auth.has_users() && config.is_standalone();
+    if is_private && config.server.http_listen_address.is_empty() {
+        config.server.http_listen_address = "127.0.0.1".to_owned();
+    }
     // A standalone process could never store three replicas.
     if !replicas_are_set && config.is_standalone() {
         config.common.replication_factor = 1;

@@ -27,6 +27,10 @@ use crate::{
     text::{first_existing, parse_yaml, read_file},
 };
 
+/// A variable that the image sets to `true`, because a published port does not reach a container's loopback. A flag
+/// there would overrule every file.
+const ALL_ADDRESSES: &str = "SKALD_ALL_ADDRESSES";
+
 /// The result of loading.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Loaded {
@@ -143,7 +147,9 @@ impl Config {
         if inputs.sets("limits_config.reject_old_samples_max_age") {
             schema::set(&mut tree, &["limits_config", "reject_old_samples"].map(str::to_owned), true.into());
         }
-        let (config, Findings { problems, mut warnings, harmless }) = inputs.resolve(&tree, program);
+        // As in Loki, a file that names no address means all of them.
+        let prefers_loopback = file.is_none() && lookup(ALL_ADDRESSES).is_none_or(|value| value != "true");
+        let (config, Findings { problems, mut warnings, harmless }) = inputs.resolve(&tree, program, prefers_loopback);
         warnings.splice(0..0, variable_warnings.iter().cloned());
         match config {
             Some(mut config) if problems.is_empty() => {
@@ -222,7 +228,7 @@ impl Inputs {
     }
 
     /// Merges and validates the settings. Returns the configuration with its errors and warnings.
-    fn resolve(mut self, tree: &Value, program: Program) -> (Option<Config>, Findings) {
+    fn resolve(mut self, tree: &Value, program: Program, prefers_loopback: bool) -> (Option<Config>, Findings) {
         client_tls::merge(&mut self.leaves, &mut self.problems);
         let (replicas_are_set, backend_is_set) =
             (self.sets("common.replication_factor"), self.sets("storage_config.backend"));
@@ -259,7 +265,7 @@ impl Inputs {
         disabled.extend(ruler::choose_rules_directory(&mut config.ruler, &self.ineffective));
         disabled.extend(ruler::webhook_hint(&config.ruler));
         disabled.extend(ruler::link_hint(&config.ruler));
-        derive(&mut config, replicas_are_set);
+        derive(&mut config, replicas_are_set, prefers_loopback);
         disabled.extend(switched_off::in_config(&config, &locations).into_iter().map(|text| Problem::new("", text)));
         let context = Context {
             has_store,

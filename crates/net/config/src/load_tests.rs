@@ -39,6 +39,33 @@ fn no_configuration_means_one_process() {
 }
 
 #[test]
+fn only_a_server_without_a_file_users_or_peers_listens_on_loopback() {
+    // Flags, and the address outside and inside the image. Empty means all.
+    for (flags, expect) in [
+        ("", ["127.0.0.1", ""]),
+        ("-auth_enabled=true -common.path_prefix=/d", ["127.0.0.1", ""]),
+        ("-server.http_listen_address=", ["127.0.0.1", ""]),
+        ("-server.http_listen_address=0.0.0.0", ["0.0.0.0", "0.0.0.0"]),
+        ("-config.file=empty.yaml", ["", ""]),
+        ("-config.file=local.yaml", ["::1", "::1"]),
+        ("-auth.users_file=/u", ["", ""]),
+        ("-auth.jwt.issuer=i -auth.jwt.audience=a -auth.jwt.jwks_file=/k", ["", ""]),
+        ("-memberlist.join_members=a", ["", ""]),
+        ("-common.ring.kvstore.store=consul", ["", ""]),
+    ] {
+        let got = [false, true].map(|is_image| {
+            let env = |name: &str| (is_image && name == "SKALD_ALL_ADDRESSES").then(|| "true".to_owned());
+            let read = |path: &Path| {
+                Ok(if path.ends_with("local.yaml") { "server: {http_listen_address: '::1'}" } else { "" }.to_owned())
+            };
+            let args = flags.split_whitespace().map(str::to_owned);
+            Config::load_with(crate::Program::Server, args, env, read).unwrap().config.server.http_listen_address
+        });
+        assert_eq!(got, expect, "{flags}");
+    }
+}
+
+#[test]
 fn replication_factor_follows_the_members() {
     const MEMBERS: &str = "memberlist: {join_members: [a, b]}";
     for (flags, file, expect, warned) in [
@@ -396,6 +423,7 @@ fn shipped_files_are_valid_without_warnings() {
             .unwrap();
     assert_eq!(single.warnings, []);
     assert_eq!(single.config.roles(), Role::ALL);
+    assert_eq!(single.config.server.http_listen_address, "127.0.0.1");
     assert_eq!(single.config.limits_config, skald_limits::Limits::unconfigured());
 
     for role in Role::ALL {

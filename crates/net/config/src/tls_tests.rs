@@ -80,7 +80,11 @@ fn ports_that_stay_open_are_warnings() {
         ("memberlist: {join_members: [a], keys_file: /g, tls_enabled: true}", None),
         ("memberlist: {join_members: [a]}", Some("set memberlist.keys_file")),
         ("server: {tls_transition: send}", Some("still take clear text")),
-        ("server: {grpc_tls_config: {cert: c, key: k}}", Some("as every tenant")),
+        ("server: {grpc_tls_config: {cert: c, key: k}}", None),
+        (
+            "server: {grpc_tls_config: {cert: c, key: k}}\nmemberlist: {join_members: [a], keys_file: /g}",
+            Some("as every tenant"),
+        ),
         ("compactor_grpc_client: {tls_insecure_skip_verify: true}", Some("cluster_tls.server_name")),
     ] {
         let warnings: Vec<_> = loaded("", &format!("{CLUSTER}{file}")).warnings.iter().map(|w| w.to_string()).collect();
@@ -92,6 +96,8 @@ fn ports_that_stay_open_are_warnings() {
 #[test]
 fn users_beside_an_open_grpc_port_are_a_warning() {
     for (file, warnings) in [("", 1), (CLUSTER, 0), ("server: {grpc_listen_address: 127.0.0.1}", 0)] {
-        assert_eq!(loaded("-auth.users_file=/u", file).warnings.len(), warnings, "{file}");
+        let flags = "-auth.users_file=/u -memberlist.join_members=a -memberlist.keys_file=/g";
+        assert_eq!(loaded(flags, file).warnings.len(), warnings, "{file}");
     }
+    assert_eq!(loaded("-auth.users_file=/u", "").warnings, [], "without peers");
 }

@@ -1,6 +1,7 @@
 //! Validation across settings. All problems are reported at once.
 
 mod auth;
+mod hosts;
 mod kafka;
 mod kvstore;
 mod memcached;
@@ -96,6 +97,7 @@ impl Config {
         );
         self.validate_ruler(&mut check);
         self.validate_auth(&mut check);
+        self.validate_hosts(&mut check);
         self.validate_tls(&mut check);
         self.validate_syslog(&mut check);
         self.validate_kafka(&mut check);

@@ -30,10 +30,11 @@ use axum::{
 };
 use http::{HeaderMap, StatusCode, request::Parts};
 use serde_json::{Map, Value, json};
-use skald_access::{AccessError, Browser, Requirement, Right, User};
+use skald_access::{AccessError, Requirement, Right, User};
 use skald_config::LimitsHandle;
 use skald_model::ErrorCode;
 
+use self::login::Login;
 pub use self::{
     audit::{Audit, AuditLine},
     lease::{Lease, Revoked},
@@ -42,13 +43,15 @@ pub use self::{
     tenant::{Bounded, ORG_ID, Queryable, Tenant, Tenants},
     wildcard::{AllTenants, ListTenants},
 };
-use self::{denial::Denial, login::Login};
 pub(crate) use self::{
+    denial::Denial,
     resource::Resource,
     tenant::{Grant, TenantPolicy},
 };
 
 use crate::{NO_AUTH_TENANT, api::ApiError};
+
+const ONLY_RULERS: &str = "only the rulers of this cluster may ask this";
 
 /// State of the auth [`middleware`].
 #[derive(Clone)]
@@ -61,22 +64,24 @@ pub(crate) struct Guard {
     pub(crate) prefix: Arc<str>,
     /// True when `/` is the web UI.
     pub(crate) has_page: bool,
+    /// False for a standalone process, which no other ruler calls.
+    pub(crate) has_peers: bool,
     /// `None` without an identity provider.
     pub(crate) resource: Option<Arc<Resource>>,
-    /// `None` unless `*` stands for all tenants.
+    /// `None` unless `*` stands for all tenants, and this process answers queries.
     pub(crate) list_tenants: Option<ListTenants>,
 }
 
 /// Attaches a [`Grant`] to the request and passes it on, or rejects it.
 pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, next: Next) -> Response {
-    if guard.logins.is_none() && guard.list_tenants.is_none() {
-        return next.run(request).await;
-    }
     let (mut parts, body) = request.into_parts();
     let matched = parts.extensions.get::<MatchedPath>().cloned();
     let route = matched.as_ref().map(|path| path.as_str().strip_prefix(&*guard.prefix).unwrap_or(path.as_str()));
     let Some(logins) = &guard.logins else {
-        return match wildcard::expand(guard.list_tenants.as_ref(), route, None, &mut parts).await {
+        if !guard.has_peers && route.and_then(|route| Requirement::of(route, false)) == Some(Requirement::Ruler) {
+            return forbidden(ONLY_RULERS).into_response();
+        }
+        return match guard.apply_wildcard(route, None, &mut parts).await {
             Ok(()) => next.run(Request::from_parts(parts, body)).await,
             Err(error) => error.into_response(),
         };
@@ -90,8 +95,7 @@ pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, nex
     }
     let need = if parts.method.is_safe() { need.for_reading() } else { need };
     let client = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip().to_canonical());
-    let is_cross_site = browser(&parts).is_cross_site(route.unwrap_or_default());
-    let login = match logins.log_in(&parts.headers, client, is_cross_site).await {
+    let login = match logins.log_in(&parts.headers, client).await {
         Ok(login) => login,
         Err(denial) => {
             let has_credentials = denial != Denial::Missing;
@@ -102,7 +106,7 @@ pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, nex
             return response;
         }
     };
-    let expanded = wildcard::expand(guard.list_tenants.as_ref(), route, Some(&login.user), &mut parts).await;
+    let expanded = guard.apply_wildcard(route, Some(&login.user), &mut parts).await;
     let grant =
         expanded.and_then(|()| guard.grant(&login, need, &parts.headers).inspect_err(|_| logins.count("forbidden")));
     let line = audit::Line::begin(&login, client, need, &grant, &parts).map(audit::AuditLine::new);
@@ -128,11 +132,22 @@ pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, nex
 }
 
 impl Guard {
+    async fn apply_wildcard(
+        &self,
+        route: Option<&str>,
+        user: Option<&User>,
+        parts: &mut Parts,
+    ) -> Result<(), ApiError> {
+        let Some(route) = route.filter(|_| self.tenants.has_wildcard()) else { return Ok(()) };
+        wildcard::refuse(&self.tenants, route, parts)?;
+        wildcard::expand(self.list_tenants.as_ref(), route, user, parts).await
+    }
+
     fn grant(&self, login: &Login, need: Requirement, headers: &HeaderMap) -> Result<Grant, ApiError> {
         let granted = match need {
             Requirement::Nothing | Requirement::Login => Ok(Grant::Nothing),
             Requirement::Ruler if login.is_ruler() => Ok(Grant::Cluster),
-            Requirement::Ruler => return Err(forbidden("only the rulers of this cluster may ask this")),
+            Requirement::Ruler => return Err(forbidden(ONLY_RULERS)),
             Requirement::Right(right) if right.is_cluster_wide() => login.user.require(right).map(|()| Grant::Cluster),
             Requirement::Right(right) => login.user.authorize(right, self.tenants.named(headers)?).map(Grant::Tenants),
         };
@@ -160,17 +175,6 @@ impl Guard {
 
 fn forbidden(text: impl Into<String>) -> ApiError {
     ApiError::push(StatusCode::FORBIDDEN, text.into())
-}
-
-fn browser(parts: &Parts) -> Browser<'_> {
-    let text = |name: &str| parts.headers.get(name).map_or("", |value| value.to_str().unwrap_or("?"));
-    Browser {
-        fetch_site: text("sec-fetch-site"),
-        origin: text("origin"),
-        host: parts.uri.authority().map_or_else(|| text("host"), http::uri::Authority::as_str),
-        forwarded_host: text("x-forwarded-host"),
-        user_agent: text("user-agent"),
-    }
 }
 
 /// Handles `/loki/api/v1/whoami`.

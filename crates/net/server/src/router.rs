@@ -1,7 +1,7 @@
 //! The routers of the HTTP and gRPC ports, with the middleware around every request.
 //!
 //! [`http_router`] lists the middleware from the outside in. Of those, this folder has `instrument` (metrics), `body_timeout`,
-//! `admin_port`, `long_get` and `body_memory`. `admin` has the built-in routes and status pages, including `build_info`.
+//! `other_sites`, `admin_port`, `long_get` and `body_memory`. `admin` has the built-in routes and status pages, including `build_info`.
 
 mod admin;
 pub(crate) mod admin_port;
@@ -10,6 +10,7 @@ mod body_timeout;
 mod build_info;
 mod instrument;
 mod long_get;
+mod other_sites;
 
 use std::sync::Arc;
 
@@ -17,7 +18,9 @@ use axum::{Extension, Router, extract::DefaultBodyLimit, middleware, response::R
 use tonic::service::Routes;
 use tower_http::{CompressionLevel, catch_panic::CatchPanicLayer, compression::CompressionLayer};
 
-use self::{admin::Admin, admin_port::PortRouting, body_memory::BodyMemory, instrument::Instrument};
+use self::{
+    admin::Admin, admin_port::PortRouting, body_memory::BodyMemory, instrument::Instrument, other_sites::OtherSites,
+};
 pub use self::{admin::Overview, long_get::is_long_get};
 use crate::{
     api::{ApiError, grpc_error},
@@ -70,12 +73,15 @@ pub(crate) fn http_router(
     let state = Instrument::new(parts.metrics.clone(), prefix);
     let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
     let resource = Resource::of(&parts.config).map(Arc::new);
+    let sites = OtherSites::new(&parts.config, logins.clone(), has_page);
+    let has_peers = !parts.config.is_standalone();
     let guard = Guard {
         logins,
         tenants: Arc::clone(&tenants),
         limits: parts.limits.clone(),
         prefix: prefix.into(),
         has_page,
+        has_peers,
         resource,
         list_tenants,
     };
@@ -90,6 +96,7 @@ pub(crate) fn http_router(
         middleware::from_fn_with_state(parts.lifecycle.stop_token(), body_timeout::middleware),
         Extension(Stopping(parts.lifecycle.stop_token())),
         CatchPanicLayer::custom(instrument::on_panic),
+        middleware::from_fn_with_state(sites, other_sites::http),
         middleware::from_fn_with_state(routing, admin_port::middleware),
         middleware::from_fn_with_state(guard, auth::middleware),
         Extension(tenants),
@@ -108,6 +115,7 @@ pub(crate) fn guard_external(parts: &ServerParts, logins: Option<Arc<Logins>>, c
         limits: parts.limits.clone(),
         prefix: "".into(),
         has_page: false,
+        has_peers: false,
         resource: None,
         list_tenants: None,
     };
@@ -132,5 +140,6 @@ pub(crate) fn grpc_router(parts: &Arc<ServerParts>, services: Routes, external: 
             middleware::from_fn(request_id::middleware),
             middleware::from_fn_with_state(state, instrument::grpc),
             CatchPanicLayer::custom(instrument::on_panic),
+            middleware::from_fn(other_sites::grpc),
         ))
 }

@@ -56,6 +56,34 @@ async fn the_wildcard_stands_for_the_tenants_that_a_user_may_read() -> Result<()
     Ok(())
 }
 
+/// Rule files do not pass the API, which refuses `*`.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rule_of_the_tenant_named_like_the_wildcard_reads_only_that_tenant() -> Result<()> {
+    let rules = tempfile::tempdir()?;
+    let rule = json!({"alert": "Lines", "expr": r#"sum by (team) (count_over_time({team=~".+"}[1h]))"#});
+    let group = json!({"name": "g", "interval": "1s", "rules": [rule]});
+    std::fs::create_dir(rules.path().join("*"))?;
+    std::fs::write(rules.path().join("*/n.yaml"), json!({"groups": [group]}).to_string())?;
+    let files = format!("-ruler.storage.local.directory={}", rules.path().display());
+    for users in [&[][..], &["-auth.users_file="]] {
+        let skald = Skald::start(Vec::new(), &[&[WILDCARD, &files], users].concat()).await?;
+        let all = skald.as_user("admin", "*");
+        push(&skald, "a").await?;
+        all.push(&[json!({"stream": {"team": "own"}, "values": [[now().to_string(), "x"]]})]).await?;
+        ensure!(counts(&all).await? == "*=1 a=2");
+        let alerts = async || anyhow::Ok(all.get("/prometheus/api/v1/alerts", &[]).await?.1);
+        until("the rule fires", async || Ok(alerts().await?.contains(r#""team":"own""#))).await?;
+        let text = alerts().await?;
+        ensure!(text.matches("firing").count() == 1, "{users:?}: {text}");
+
+        for (method, path) in [(Method::GET, "tail"), (Method::POST, "delete"), (Method::POST, "rules/n")] {
+            let (status, text) = all.send(method, &format!("/loki/api/v1/{path}"), &[], "").await?;
+            ensure!(status == 400 && text.contains("stands for all tenants"), "{path}: {status} {text}");
+        }
+    }
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_query_is_logged_with_its_sender_and_a_tenant_sees_its_limits() -> Result<()> {
     let skald = Skald::start(Vec::new(), &["-frontend.log_queries_longer_than=1ns"]).await?;

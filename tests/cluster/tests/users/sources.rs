@@ -57,6 +57,12 @@ async fn otlp_over_grpc_needs_the_right_to_push_on_every_port() -> Result<()> {
         let got = call(at("4317", "admin", "t"), path, "").await?;
         ensure!(got == "12", "the OTLP port serves {path}: {got}");
     }
+    for method in ["Ingester/Tenants", "IndexGateway/View", "Usage/List", "Compactor/RunShare", "Distributor/Demand"]
+        .map(|method| format!("/skald.v1.{method}"))
+    {
+        let got = call(at("9095", "", "t"), &method, "").await?;
+        ensure!(got == "12", "a process without peers serves {method}: {got}");
+    }
     Ok(())
 }
 

@@ -19,9 +19,9 @@ pub struct QuerierConfig {
     pub multi_tenant_queries_enabled: bool,
     /// Default `false`. If true, a query may name several tenants, and `X-Scope-OrgID: *` queries all tenants that its user
     /// may read. Without users, any client that can set this header reads every tenant, without having to know their names.
-    /// This setting is read by query frontends. The query fails if there are more than 100 tenants, or if too many
-    /// ingesters cannot list theirs. A tenant that an import has created appears within ten seconds. In pushes, live
-    /// tails, rules and deletes, `*` is the name of one tenant.
+    /// The query fails if there are more than 100 tenants, or if too many ingesters cannot list theirs. A tenant that an
+    /// import has created appears within ten seconds. Live tails, delete requests and the saving of rules refuse `*`, so give
+    /// all processes this setting. In pushes and stored rules, `*` is the name of one tenant.
     pub multi_tenant_wildcard_enabled: bool,
     /// Default `false`. If true, a query of history does not fail when too many ingesters are down. It is answered from the
     /// bucket, with a warning that it may lack lines. Rules and exports still fail. This setting is read by query frontends.

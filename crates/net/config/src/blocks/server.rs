@@ -65,15 +65,19 @@ pub enum LogFormat {
 #[serde(default)]
 pub struct ServerConfig {
     /// Default empty. The HTTP port listens on this address, as do other ports without their own. If empty, they listen
-    /// on all interfaces, including IPv6 if the cluster uses it.
+    /// on all interfaces, including IPv6 if the cluster uses it. A server without a configuration file, users or peers
+    /// then listens on `127.0.0.1`, unless `SKALD_ALL_ADDRESSES=true` is in its environment, as in the image.
     pub http_listen_address: String,
+    /// Default none. A port on loopback without users or TLS [answers only to local names](users.md#browsers) and to
+    /// these, such as the `logs.example.com` of a proxy. Pushes of agents and `/ready` may have any name.
+    pub allowed_hosts: Vec<String>,
     /// Default `3100`. This port serves pushes, queries and status pages. `0` picks a free port.
     pub http_listen_port: u16,
     /// Default empty. The gRPC port listens on this address. If empty, the HTTP port's address is used. An address that
     /// this machine lacks, or that other members could not reach, is ignored with a warning.
     pub grpc_listen_address: String,
-    /// Default `9095`. This port serves calls between processes, and also accepts OpenTelemetry (OTLP) logs. `0` picks
-    /// a free port.
+    /// Default `9095`. This port accepts OpenTelemetry (OTLP) logs. In a process with peers, it also serves their calls.
+    /// `0` picks a free port.
     pub grpc_listen_port: u16,
     /// TLS of the HTTP port.
     pub http_tls_config: PortTlsConfig,
@@ -118,6 +122,7 @@ impl Default for ServerConfig {
     fn default() -> Self {
         Self {
             http_listen_address: String::new(),
+            allowed_hosts: Vec::new(),
             http_listen_port: 3100,
             grpc_listen_address: String::new(),
             grpc_listen_port: 9095,

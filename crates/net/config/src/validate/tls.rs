@@ -1,7 +1,8 @@
 //! Validation of the TLS settings. No mistake may leave a port open that the operator believes to be protected.
 
-use std::{net::IpAddr, path::Path};
+use std::path::Path;
 
+use super::hosts::is_loopback;
 use crate::{ClientAuthType, Config, PortTlsConfig, TlsTransition};
 
 /// The values of `server.tls_min_version`.
@@ -58,13 +59,14 @@ impl Config {
         let is_strict = server.tls_transition == TlsTransition::None;
         let mut addresses = [&server.grpc_listen_address, &server.http_listen_address].into_iter();
         let address = addresses.find(|address| !address.is_empty());
-        let is_local =
-            address.is_some_and(|text| text == "localhost" || text.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()));
+        let is_local = address.is_some_and(|address| is_loopback(address));
+        // Without peers, the gRPC port has no internal services.
+        let has_peers = !self.is_standalone();
         let hints = [
             (
-                self.auth.has_users() && !is_closed && !grpc.has_cert() && !is_local,
+                has_peers && self.auth.has_users() && !is_closed && !grpc.has_cert() && !is_local,
                 "auth guards only the HTTP port: anybody who reaches the gRPC port can read and write as every tenant; \
-                 set cluster_tls, or for a single process server.grpc_listen_address: 127.0.0.1",
+                 set cluster_tls",
             ),
             (!is_strict, "server.tls_transition is set: all ports still take clear text from anybody"),
             (
@@ -72,7 +74,7 @@ impl Config {
                 "cluster_tls.enabled does not cover gossip, which is open to anybody: set memberlist.keys_file",
             ),
             (
-                grpc.has_cert() && grpc.client_auth_type != ClientAuthType::RequireAndVerifyClientCert,
+                has_peers && grpc.has_cert() && grpc.client_auth_type != ClientAuthType::RequireAndVerifyClientCert,
                 "server.grpc_tls_config.client_auth_type is not RequireAndVerifyClientCert: anybody who reaches the \
                  gRPC port can read and write as every tenant",
             ),

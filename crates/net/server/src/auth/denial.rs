@@ -18,7 +18,7 @@ const BEARER: &str = "Bearer realm=\"Skald\", error=\"invalid_token\"";
 
 /// The reason why authentication failed. No message quotes the credentials.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Denial {
+pub(crate) enum Denial {
     #[error("this server has users: log in with a name and password, or with a bearer token")]
     Missing,
     #[error("the header Authorization holds neither basic authentication nor a bearer token")]
@@ -29,7 +29,10 @@ pub(super) enum Denial {
     Token,
     #[error(transparent)]
     Jwt(JwtError),
-    #[error("a browser's request that another site may have caused is refused; open the address itself, or use curl")]
+    #[error(
+        "a browser's request that another site may have caused is refused; open the address itself, or use curl. \
+         A proxy must forward Host with its port, or set X-Forwarded-Host"
+    )]
     CrossSite,
     #[error("too many logins are being checked, try again")]
     Busy,

@@ -202,18 +202,9 @@ impl Logins {
     }
 
     /// Returns the user that `headers` authenticate.
-    pub(super) async fn log_in(
-        &self,
-        headers: &HeaderMap,
-        client: Option<IpAddr>,
-        is_cross_site: bool,
-    ) -> Result<Login, Denial> {
+    pub(super) async fn log_in(&self, headers: &HeaderMap, client: Option<IpAddr>) -> Result<Login, Denial> {
         if self.rulers.get().is_some_and(|rulers| rulers.have_sent(headers)) {
             return Ok(Login { user: Arc::clone(&self.ruler), proof: Proof::Ruler });
-        }
-        // This includes tokens, since an authenticating proxy may add one to a browser's request.
-        if is_cross_site {
-            return Err(Denial::CrossSite);
         }
         if let Some(value) = self.token_header.as_ref().and_then(|name| headers.get(name)).filter(|v| !v.is_empty()) {
             let text = value.to_str().map_err(|_| Denial::Token)?;
@@ -267,14 +258,17 @@ impl Logins {
     }
 
     /// Counts, logs and delays a failed login. The name is not logged, because people type passwords there by mistake.
-    pub(super) async fn deny(&self, denial: Denial, client: Option<IpAddr>) -> Response {
+    pub(crate) async fn deny(&self, denial: Denial, client: Option<IpAddr>) -> Response {
         self.count(denial.reason());
         // A browser's first request never has credentials.
         if denial != Denial::Missing {
             if self.may_log() {
                 tracing::warn!(target: AUDIT_TARGET, client = client.map(tracing::field::display), error = %denial, "login failed");
             }
-            sleep(FAILURE_DELAY).await;
+            // The credentials of a cross-site request are not looked at.
+            if denial != Denial::CrossSite {
+                sleep(FAILURE_DELAY).await;
+            }
         }
         denial.into_response()
     }

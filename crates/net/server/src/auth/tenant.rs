@@ -45,12 +45,14 @@ pub(crate) struct TenantPolicy {
     has_users: bool,
     /// Whether a query may name several tenants.
     multi_tenant_queries: bool,
+    /// Whether `*` stands for all tenants in a query.
+    has_wildcard: bool,
 }
 
 impl TenantPolicy {
     /// A policy under which every request must name its tenant.
     fn required() -> Self {
-        Self { fixed_tenant: None, has_users: false, multi_tenant_queries: false }
+        Self { fixed_tenant: None, has_users: false, multi_tenant_queries: false, has_wildcard: false }
     }
 
     /// The policy that `config` sets.
@@ -61,7 +63,13 @@ impl TenantPolicy {
             has_users: config.auth.has_users(),
             multi_tenant_queries: config.querier.multi_tenant_queries_enabled
                 || config.querier.multi_tenant_wildcard_enabled,
+            has_wildcard: config.auth_enabled && config.querier.multi_tenant_wildcard_enabled,
         }
+    }
+
+    /// True if `*` stands for all tenants in a query.
+    pub(super) fn has_wildcard(&self) -> bool {
+        self.has_wildcard
     }
 
     /// False if every request belongs to [`NO_AUTH_TENANT`].

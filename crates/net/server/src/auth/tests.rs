@@ -50,6 +50,11 @@ impl Fixture {
             .route("/ruler/groups", tenant.clone())
             .route("/loki/api/v1/status/notices", any(async |Queryable(all): Queryable| all.len().to_string()))
             .route("/mcp", tenant.clone())
+            .route("/flush", tenant.clone())
+            .route("/api/prom/tail", tenant.clone())
+            .route("/loki/api/v1/delete", tenant.clone())
+            .route("/loki/api/v1/rules/{namespace}", tenant.clone())
+            .route("/api/prom/rules/{namespace}", tenant.clone())
             .route("/unlisted", tenant);
         server.mount(Mount { http, ..Mount::default() }).await;
         Ok(Self { server, metrics, client: reqwest::Client::new() })
@@ -149,6 +154,95 @@ async fn requests_need_a_user_with_the_right_and_the_tenant() {
     }
     assert!(query().send().await.unwrap().headers()["www-authenticate"].to_str().unwrap().starts_with("Basic "));
     assert!(fixture.metrics.encode().contains("skald_auth_failures_total{reason=\"password\"} 2"));
+}
+
+/// Sends each case: a method, a path and headers as `name=value`, and the start of the expected response.
+async fn check(fixture: &Fixture, cases: &[(&str, &str)]) {
+    for (case, expect) in cases {
+        let words: Vec<_> = case.split(' ').collect();
+        let url = format!("http://{}{PREFIX}{}", fixture.server.http_addr(), words[1]);
+        let request = fixture.client.request(words[0].parse().unwrap(), url);
+        let headers = words[2..].iter().map(|header| header.split_once('=').unwrap());
+        let got = send(headers.fold(request, |request, (name, value)| request.header(name, value))).await;
+        assert!(got.starts_with(expect), "{case}: {got}");
+    }
+}
+
+#[tokio::test]
+async fn without_users_other_sites_may_only_link() {
+    let fixture = Fixture::start(|config| config.auth_enabled = false).await.unwrap();
+    let refused = "403 a browser's request";
+    let cases = [
+        ("GET /status sec-fetch-site=cross-site sec-fetch-dest=document", "200 "),
+        ("GET /loki/api/v1/query sec-fetch-site=cross-site sec-fetch-dest=document", "200 "),
+        ("GET /loki/api/v1/query sec-fetch-site=cross-site sec-fetch-dest=script", refused),
+        ("GET /loki/api/v1/query origin=http://other", refused),
+        ("GET /flush sec-fetch-site=cross-site sec-fetch-dest=document", refused),
+        ("HEAD /flush user-agent=Mozilla/5.0", "403 "),
+        ("GET /flush", "200 "),
+        ("POST /loki/api/v1/push origin=null", refused),
+        ("POST /loki/api/v1/delete sec-fetch-site=same-site", refused),
+        // Grafana's proxy removes the origin, and passes on the rest.
+        ("POST /loki/api/v1/delete sec-fetch-site=same-origin sec-fetch-dest=empty", "200 "),
+        ("GET /api/prom/tail sec-websocket-key=k sec-fetch-site=same-origin", "200 "),
+        ("GET /api/prom/tail sec-websocket-key=k", "200 "),
+        ("GET /api/prom/tail sec-websocket-key=k sec-fetch-site=cross-site", refused),
+    ];
+    check(&fixture, &cases).await;
+}
+
+#[tokio::test]
+async fn on_loopback_only_agents_and_probes_may_use_any_host() {
+    let change = |config: &mut Config| {
+        config.auth_enabled = false;
+        config.server.allowed_hosts = vec!["logs.test".to_owned()];
+    };
+    let refused = "403 this server has no users, so it answers only to local names; if \"other.test\" is its name";
+    let cases = [
+        ("GET /loki/api/v1/query host=localhost:3100", "200 "),
+        ("GET /loki/api/v1/query host=logs.test:3100", "200 "),
+        ("GET /loki/api/v1/query host=other.test:3100", refused),
+        ("GET /config host=other.test x-forwarded-host=localhost user-agent=curl", refused),
+        ("GET /ready host=other.test", "200 "),
+        ("POST /loki/api/v1/push host=other.test user-agent=Mozilla/5.0", "200 "),
+        ("POST /loki/api/v1/push host=other.test origin=http://other.test", refused),
+        // While the process starts, this is the path of a push.
+        ("POST /unmatched host=other.test", "404 "),
+    ];
+    check(&Fixture::start(change).await.unwrap(), &cases).await;
+}
+
+#[tokio::test]
+async fn only_a_process_with_peers_answers_rulers() {
+    for (member, expect) in [("", "403 only the rulers"), ("peer", "200 a")] {
+        let fixture = Fixture::start(|config| config.memberlist.join_members = vec![member.to_owned()]).await.unwrap();
+        check(&fixture, &[("GET /ruler/groups x-scope-orgid=a", expect)]).await;
+    }
+}
+
+/// The fixture cannot list tenants, like a querier, compactor or ruler in a process of its own.
+#[tokio::test]
+async fn tails_deletes_and_new_rules_refuse_the_wildcard() {
+    for is_enabled in [true, false] {
+        let fixture = Fixture::start(|config| config.querier.multi_tenant_wildcard_enabled = is_enabled).await.unwrap();
+        let refused = if is_enabled { "400 X-Scope-OrgID: * stands for all tenants, but" } else { "200 *" };
+        for tenant in ["*", "*:x", "*|*"] {
+            for (request, expect) in [
+                ("GET /api/prom/tail", refused),
+                ("POST /loki/api/v1/delete", refused),
+                ("PUT /loki/api/v1/delete", refused),
+                ("GET /loki/api/v1/delete", refused),
+                ("POST /loki/api/v1/rules/n", refused),
+                ("POST /api/prom/rules/n", refused),
+                ("GET /loki/api/v1/rules/n", "200 *"),
+                ("DELETE /loki/api/v1/rules/n", "200 *"),
+                ("POST /loki/api/v1/push", "200 *"),
+            ] {
+                check(&fixture, &[(&format!("{request} x-scope-orgid={tenant}"), expect)]).await;
+            }
+        }
+        check(&fixture, &[("POST /loki/api/v1/delete x-scope-orgid=a", "200 a")]).await;
+    }
 }
 
 #[tokio::test]

@@ -120,6 +120,10 @@ fn advertised(
     machine: &Machine,
 ) -> Result<IpAddr, String> {
     let common = &config.common;
+    // Its ruler calls a standalone process, which answers at no other address.
+    if config.is_standalone() && listen.is_loopback() {
+        return Ok(listen);
+    }
     if let Some(ip) = instance_addr(config)? {
         return Ok(ip);
     }
@@ -245,16 +249,18 @@ mod tests {
 
     #[test]
     fn configured_address_precedes_listen_address() {
-        for (listen, instance, expect) in [
-            ("127.0.0.7", "", Ok("127.0.0.7")),
-            ("localhost", "", Ok("127.0.0.1")),
-            ("::1", "", Ok("::1")),
-            ("[::1]", "", Ok("::1")),
-            ("127.0.0.7", "10.1.2.3", Ok("10.1.2.3")),
-            ("everywhere", "", Err("server.http_listen_address 'everywhere' is not an IP address")),
-            ("127.0.0.7", "loki", Ok("127.0.0.7")),
+        for (listen, instance, member, expect) in [
+            ("127.0.0.7", "", "", Ok("127.0.0.7")),
+            ("localhost", "", "", Ok("127.0.0.1")),
+            ("::1", "", "", Ok("::1")),
+            ("[::1]", "", "", Ok("::1")),
+            ("127.0.0.7", "10.1.2.3", "peer", Ok("10.1.2.3")),
+            ("127.0.0.7", "10.1.2.3", "", Ok("127.0.0.7")),
+            ("everywhere", "", "", Err("server.http_listen_address 'everywhere' is not an IP address")),
+            ("10.0.0.7", "loki", "", Ok("10.0.0.7")),
         ] {
             let mut config = Config::default();
+            config.memberlist.join_members = vec![member.to_owned()];
             config.server.http_listen_address = listen.to_owned();
             config.common.instance_addr = instance.to_owned();
             let addresses =

@@ -19,7 +19,7 @@ use crate::{api::ApiError, process::Addresses};
 
 /// Marks a request that arrived on the admin port.
 #[derive(Clone, Copy)]
-struct OnAdminPort;
+pub(super) struct OnAdminPort;
 
 /// State of the [`middleware`] that divides the routes between the two ports.
 #[derive(Clone)]

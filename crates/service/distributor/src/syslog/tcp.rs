@@ -44,6 +44,9 @@ const HANDSHAKE_GRACE: Duration = Duration::from_secs(1);
 /// The first bytes of every TLS connection: a handshake record and the major version.
 const TLS_START: [u8; 2] = [0x16, 3];
 
+/// A browser writes its request line at once, so the first read has all of it, or at least a TCP segment of this size.
+const SEGMENT_BYTES_MIN: usize = 512;
+
 pub(super) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket.set_reuseaddr(true)?;
@@ -167,6 +170,11 @@ impl Port {
             listener.warn("unexpected_tls", 0, &format!("{peer} uses TLS, but the listener has no tls_config"));
             return None;
         }
+        // A page of any site can make its browser send lines here, as an HTTP request.
+        if read.as_ref().is_ok_and(|&len| is_http(&buffer[..len])) {
+            listener.warn("unexpected_http", 0, &format!("{peer} sends an HTTP request, which is not syslog"));
+            return None;
+        }
         if proxy::split(&buffer).is_ok() {
             listener.warn(
                 "proxy_protocol",
@@ -235,6 +243,16 @@ impl<'p> Reader<'p> {
     }
 }
 
+/// Whether the first bytes of a connection are a browser's request line, or the start of a long one.
+fn is_http(start: &[u8]) -> bool {
+    let mut words = start.splitn(2, |&byte| byte == b' ');
+    let has_path = !start.starts_with(b"<") && words.nth(1).is_some_and(|rest| rest.starts_with(b"/"));
+    match start.iter().position(|&byte| byte == b'\n') {
+        Some(end) => has_path && start[..end].ends_with(b" HTTP/1.1\r"),
+        None => has_path && start.len() >= SEGMENT_BYTES_MIN,
+    }
+}
+
 /// Closes `socket` and returns the connections in its backlog.
 fn close(socket: TcpListener) -> Vec<(TcpStream, SocketAddr)> {
     let Ok(socket) = socket.into_std() else { return Vec::new() };
@@ -242,4 +260,23 @@ fn close(socket: TcpListener) -> Vec<(TcpStream, SocketAddr)> {
         stream.set_nonblocking(true).and_then(|()| TcpStream::from_std(stream)).ok().map(|stream| (stream, peer))
     };
     (0..=BACKLOG).map_while(|_| socket.accept().ok()).filter_map(register).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_http;
+
+    #[test]
+    fn a_request_is_told_from_a_message_about_one() {
+        for (start, expect) in [
+            ("POST / HTTP/1.1\r\nHost: logs\r\n\r\n<13>text\n", true),
+            (&format!("ANY /{}", "long".repeat(200)), true),
+            ("cp /a /b", false),
+            ("GET /cart HTTP/1.1 200 12ms\n", false),
+            ("<13>GET / HTTP/1.1\r\n", false),
+            ("", false),
+        ] {
+            assert_eq!(is_http(start.as_bytes()), expect, "{start}");
+        }
+    }
 }
