@@ -101,6 +101,11 @@ impl Memory {
         self.0.with(|pool| pool.limit)
     }
 
+    /// Bytes that a large share could take now without evicting a query.
+    pub fn free(&self) -> u64 {
+        self.0.with(|pool| pool.large_share_max().saturating_sub(pool.total()))
+    }
+
     /// Bytes that shares of `part` hold.
     pub fn reserved(&self, part: Part) -> u64 {
         self.0.with(|pool| pool.reserved[part as usize])

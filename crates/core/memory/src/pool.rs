@@ -129,7 +129,7 @@ impl Pool {
     }
 
     /// Bytes in use, without caches.
-    fn total(&self) -> u64 {
+    pub(crate) fn total(&self) -> u64 {
         self.reserved.iter().sum::<u64>().saturating_add(self.uncounted.saturating_sub(self.cached))
     }
 

@@ -1,6 +1,6 @@
 //! Log queries. [`splits`] runs a plain one, and the other modules build on it. An export passes through all layers:
 //!
-//! 1. [`Export::next_page`] chooses the size of a page, and encodes it.
+//! 1. [`Export::next_piece`] chooses the size of a page, and encodes it piece by piece.
 //! 2. [`read_lines`] applies a ranking ([`pick`]) or `context` ([`neighbours`]), also for ordinary queries.
 //! 3. [`cursor::read_page`] runs a plain query, or a pick task if the lines of one timestamp exceed a page.
 //! 4. At a querier, `skald_logql`'s `eval::pick` keeps the best rows of the scan.

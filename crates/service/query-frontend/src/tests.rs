@@ -4,6 +4,7 @@ mod callers;
 mod endpoints;
 mod error_codes;
 mod exploring;
+mod exports;
 mod failures;
 mod grafana;
 mod instants;

@@ -15,6 +15,10 @@ use crate::entries::{LogEntries, Row};
 /// Minimum number of lines beyond the limit before the buffer is truncated.
 const EXCESS_MIN: usize = 64;
 
+/// Largest limit for which every batch tightens the bound. That takes a pass over all buffered lines, which for the pages
+/// of an export would cost more than the batch.
+const TIGHT_LIMIT_MAX: usize = 10_000;
+
 /// Maximum number of bytes in use but not yet charged to the account.
 const UNCHARGED_MAX: usize = 16 << 10;
 
@@ -128,7 +132,8 @@ impl BestLines {
     /// # Errors
     /// Same as [`BestLines::add`].
     pub(super) fn end_batch(&mut self) -> Result<(), QueryError> {
-        if self.candidates.len() >= self.capacity() {
+        let wants_bound = self.worst.is_none() || self.params.limit <= TIGHT_LIMIT_MAX;
+        if wants_bound && self.candidates.len() >= self.capacity() {
             self.sort_and_truncate()?;
         }
         self.charge()

@@ -109,12 +109,15 @@ impl Columns {
         self.lines.len() + self.values.len() + self.ends.len() * size_of::<u32>() + self.tables
     }
 
-    /// Returns whether more than half of the memory appears to be unused by `rows`.
+    /// Returns whether so much of the memory appears to be unused by `rows` that it is worth a copy.
     pub(super) fn is_sparse<'r>(&self, rows: impl Iterator<Item = &'r Row>) -> bool {
         /// Smaller columns are never worth compacting.
         const SMALL: usize = 16 << 10;
+        /// Larger columns are compacted sooner, so that a result can fill half of a query's budget.
+        const LARGE: usize = 8 << 20;
         let used: usize = rows.map(|row| row.line_len as usize + row.values_len as usize).sum();
-        self.bytes() > SMALL.max(used * 2).max(self.compacted * 2)
+        let needed = used.max(self.compacted);
+        self.bytes() > SMALL.max(needed + needed.min(LARGE.max(needed / 2)))
     }
 
     /// Drops all data that `rows` do not refer to, and updates their offsets.

@@ -1,6 +1,6 @@
 //! Sending of response bodies, with memory accounting and a write timeout.
 
-use std::{io, time::Duration};
+use std::{io, pin::pin, time::Duration};
 
 use axum::{body::Body, http::StatusCode};
 use bytes::Bytes;
@@ -16,7 +16,7 @@ use crate::{error::QueryError, log_query::Export};
 /// in memory until then.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The same for an export, whose pieces are larger.
+/// The same for an export, whose client may store the lines as it goes.
 const EXPORT_WRITE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Number of pieces encoded ahead of the client.
@@ -33,7 +33,7 @@ pub(crate) enum ResponseBody {
     Whole(Bytes),
     /// Log lines: the first piece, and the encoder for the rest.
     Lines(Vec<u8>, Box<StreamsBody>),
-    /// The first page, and the reader of the rest.
+    /// The first piece, and the reader of the rest.
     Export(Vec<u8>, Box<Export>),
 }
 
@@ -104,7 +104,7 @@ fn exporting(
     tokio::spawn(async move {
         let result = tokio::select! {
             biased;
-            result = send_pages(first, &mut rest, &sender) => result,
+            result = send_pieces(first, &mut rest, &sender) => result,
             error = interrupted => Err(error),
             () = sender.closed() => Err(client_gone()),
         };
@@ -120,16 +120,20 @@ fn exporting(
     body_of(pieces)
 }
 
-async fn send_pages(first: Vec<u8>, rest: &mut Export, sender: &Pieces) -> Result<(), QueryError> {
+async fn send_pieces(first: Vec<u8>, rest: &mut Export, sender: &Pieces) -> Result<(), QueryError> {
+    let send = async |piece| sender.send_timeout(piece, EXPORT_WRITE_TIMEOUT).await.map_err(|_| client_gone());
     let mut piece = Some(first);
-    loop {
-        let is_end = piece.is_none();
-        sender.send_timeout(piece, EXPORT_WRITE_TIMEOUT).await.map_err(|_| client_gone())?;
-        if is_end {
-            return Ok(());
+    while piece.is_some() {
+        let mut sending = pin!(send(piece));
+        tokio::select! {
+            biased;
+            () = rest.give_way() => sending.await?,
+            sent = &mut sending => sent?,
         }
-        piece = rest.next_page().await?;
+        piece = rest.next_piece().await?;
     }
+    send(Some(rest.format.ending())).await?;
+    send(None).await
 }
 
 fn client_gone() -> QueryError {

@@ -68,7 +68,8 @@ impl Cursor {
         self.within.is_some()
     }
 
-    fn at(time_ns: i64) -> Self {
+    /// Returns the position before the lines of a timestamp.
+    pub(crate) fn at(time_ns: i64) -> Self {
         Self { time_ns, within: None }
     }
 

@@ -1,8 +1,11 @@
-//! Exports: all lines of a log query, read and encoded page by page.
+//! Exports: all lines of a log query, read in large pages and encoded in small pieces.
+//!
+//! A stored page of many streams spans its whole window, so every page of an export decodes all of them again. A page
+//! therefore takes as many lines as memory allows.
 //!
 //! # Reading path
 //!
-//! 1. [`crate::log_query::export`]: `next_page()` chooses the size of a page, and encodes it.
+//! 1. [`crate::log_query::export`]: `next_piece()` encodes some lines, and `read()` gets the next page of them.
 //! 2. [`crate::log_query::lines`]: `read_lines()` applies a ranking or `context`, also for ordinary queries.
 //! 3. [`crate::log_query::cursor`]: `read_page()` runs a log query, or a pick task if the lines of one timestamp exceed
 //!    a page.
@@ -10,50 +13,54 @@
 
 mod columns;
 mod format;
+mod sizing;
+mod unsent;
 
-use std::{sync::Arc, time::Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use skald_limits::ByteSize;
+use skald_logql::Budget;
 use skald_logql_engine::LogEntries;
-use skald_model::{Direction, TimeSet};
+use skald_memory::Part;
+use skald_model::TimeSet;
 
 pub(crate) use format::Format;
 
 use super::{
-    cursor::Cursor,
+    cursor::{Cursor, Page},
     lines::{LinesQuery, read_lines},
 };
 use crate::{
-    dispatch::{Dispatcher, check_size, split::DAY_NS},
+    dispatch::{Dispatcher, check_size},
     error::QueryError,
     request::{RangeRequest, RequestContext, inspect},
 };
+use sizing::{SAMPLE_LINES, Sizing};
+use unsent::Unsent;
 
-/// Target size of a page, and the limits on its lines. The first is short, because the size of lines is still unknown.
-const PAGE_BYTES: u64 = 4 << 20;
-const FIRST_PAGE_LINES: u64 = 100;
-const PAGE_LINES_MAX: u64 = 9_000;
+/// Lines may be longer than those before them. A page that exceeds its planned size by this factor is given up, before
+/// it takes the memory of other queries.
+const EXCESS_MAX: u64 = 4;
 
-/// Limits on the time range in which one page is searched. It follows the density of the lines, because a query with a
-/// filter plans its whole range, and would do so again for each page. It exceeds the upper limit only
-/// while the selected streams have no lines at all.
-const WINDOW_NS_MIN: i64 = 60_000_000_000;
-const WINDOW_NS_MAX: i64 = DAY_NS;
-const FIRST_WINDOW_NS: i64 = DAY_NS / 24;
+/// Time for evicted queries to release their memory. Without it, all smaller pages would fail within the same shortage.
+const BUSY_DELAY: Duration = Duration::from_millis(100);
 
 /// A running export.
 pub(crate) struct Export {
     dispatcher: Arc<Dispatcher>,
     request: RequestContext,
-    /// Its limit is the number of matches that may still be sent.
+    /// Its limit is the number of matches that may still be read.
     query: LinesQuery,
     pub(crate) format: Format,
+    /// The first line that has not been read.
     cursor: Cursor,
-    is_first_page: bool,
+    sizing: Sizing,
+    unsent: Option<Unsent>,
     /// The warnings in the header of the response, once the first page is read.
     announced: Option<Vec<String>>,
-    page_lines: u64,
-    window_ns: i64,
 }
 
 impl Export {
@@ -67,53 +74,91 @@ impl Export {
         let RangeRequest { start_ns, end_ns, direction, .. } = query.range;
         check_size(&dispatcher, &request, vec![inspect::log_selection(&query.expr, start_ns, end_ns)]).await?;
         Arc::make_mut(&mut request.limits).max_query_bytes_read = ByteSize(0);
-        let cursor = Cursor::first(direction);
-        Ok(Self {
-            dispatcher,
-            request,
-            query,
-            format,
-            cursor,
-            is_first_page: true,
-            announced: None,
-            page_lines: FIRST_PAGE_LINES,
-            window_ns: FIRST_WINDOW_NS,
-        })
+        let (cursor, sizing) = (Cursor::first(direction), Sizing::new(&query));
+        Ok(Self { dispatcher, request, query, format, cursor, sizing, unsent: None, announced: None })
     }
 
-    /// Returns the text of the next page, which may be empty, or `None` at the end. Each page has its own timeout.
-    pub(crate) async fn next_page(&mut self) -> Result<Option<Vec<u8>>, QueryError> {
-        let Some(part) = self.next_part() else { return Ok(None) };
-        let timeout = self.request.limits.query_timeout;
-        self.request.deadline = Instant::now() + timeout.duration();
-        let reading = read_lines(&self.dispatcher, &self.request, &self.query, &part, Some(self.cursor));
-        let result = tokio::time::timeout(timeout.duration(), reading).await;
-        let result = result.unwrap_or_else(|_| Err(QueryError::timed_out()));
-        if result.as_ref().is_err_and(|error| self.shrink_after(error)) {
-            self.request.release_since(0, 0)?;
-            return Ok(Some(Vec::new()));
+    /// Returns the next piece of text, which may be empty, or `None` at the end.
+    pub(crate) async fn next_piece(&mut self) -> Result<Option<Vec<u8>>, QueryError> {
+        if self.unsent.is_none() {
+            let Some(rest) = self.cursor.rest(&self.query.range).filter(|rest| rest.limit > 0) else { return Ok(None) };
+            self.read(rest).await?;
         }
-        let (page, matches) = result.map_err(|error| error.after(timeout))?;
-        self.check_warnings()?;
-        let (next, cost) = (page.next, &page.stats.tasks);
-        let is_void = matches == 0 && next.is_none() && cost.rows + cost.pages_read + cost.pages_skipped == 0;
-        self.request.memory.charge(2 * page.parts.iter().map(LogEntries::bytes).sum::<usize>())?;
+        let Some(mut unsent) = self.unsent.take() else { return Ok(Some(Vec::new())) };
         let format = self.format.clone();
-        let text = self.dispatcher.work(move || Ok(format.encode(&page.parts))).await?;
-        // The two pages before it may still be on their way to the client.
-        self.request.release_since(0, 3 * text.len())?;
-        if let Some(fitting) = (PAGE_BYTES * matches).checked_div(text.len() as u64) {
-            self.page_lines = fitting.clamp(1, PAGE_LINES_MAX);
-            // The short first page must not divide a timestamp whose lines fit into a full one.
-            if std::mem::take(&mut self.is_first_page) && next.is_some_and(Cursor::splits_instant) {
-                return Ok(Some(Vec::new()));
+        let (text, unsent) = self.dispatcher.work(move || Ok((unsent.encode_piece(&format), unsent))).await?;
+        self.unsent = Some(unsent).filter(|unsent| unsent.lines() > 0);
+        if let Some(share) = self.request.memory.share() {
+            // The two pieces before it may still be on their way to the client.
+            share.force_hold(3 * text.len() as u64);
+        }
+        Ok(Some(text))
+    }
+
+    /// Waits until the process needs the memory of the lines that are not sent yet, and drops them. They are read again
+    /// in smaller pages. So a slow client keeps neither pushes nor queries out.
+    pub(crate) async fn give_way(&mut self) {
+        let Some(unsent) = &self.unsent else { return std::future::pending().await };
+        let next = unsent.evicted().await;
+        self.cursor = Cursor::at(next.0);
+        self.query.range.limit += unsent.lines();
+        self.unsent = None;
+    }
+
+    /// Reads a page from the start of `rest`, or prepares another attempt. Each page has its own timeout.
+    async fn read(&mut self, rest: RangeRequest) -> Result<(), QueryError> {
+        let (limits, memory) = (&self.request.limits, &self.request.process_memory);
+        let (timeout, page_bytes) = (limits.query_timeout, sizing::page_bytes(limits, memory.free()));
+        let is_ranked = self.query.is_ranked();
+        let part = if is_ranked { rest } else { self.sizing.next_part(rest, page_bytes) };
+        let bytes_max = (!is_ranked && part.limit > SAMPLE_LINES).then_some(EXCESS_MAX * page_bytes);
+        let request = RequestContext {
+            deadline: Instant::now() + timeout.duration(),
+            memory: Budget::within(memory.share(Part::Queries), bytes_max.unwrap_or(u64::MAX)),
+            task_memory_max: bytes_max.unwrap_or(0),
+            ..self.request.clone()
+        };
+        let result = tokio::time::timeout(timeout.duration(), self.read_part(&request, &part)).await;
+        let (mut page, mut matches) = match result.unwrap_or_else(|_| Err(QueryError::timed_out())) {
+            Ok(read) => read,
+            Err(error) if !is_ranked && self.sizing.shrink(&part, &error) => {
+                if error.status == 429 {
+                    tokio::time::sleep(BUSY_DELAY).await;
+                }
+                return Ok(());
+            }
+            Err(error) => return Err(error.after(timeout)),
+        };
+        self.check_warnings()?;
+        // No cursor can divide equal lines, so a page exceeds its limit if it has too little room for them.
+        if matches > part.limit {
+            if part.limit < self.query.range.limit {
+                self.sizing.insist_on(2 * part.limit);
+                return Ok(());
+            }
+            matches = part.limit;
+            if let (Some(last), None) = (page.parts.last_mut(), &self.query.stage) {
+                last.truncate(matches as usize);
             }
         }
+        let was_sample = self.sizing.is_sampling();
+        self.sizing.learn(&part, &page, matches);
+        // The short sample must not divide a timestamp whose lines fit into a full page.
+        if was_sample && matches > 0 && page.next.is_some_and(Cursor::splits_instant) {
+            return Ok(());
+        }
         self.query.range.limit -= matches;
-        self.cursor = next.unwrap_or_else(|| Cursor::after(&part));
-        let window_ns = if next.is_some() { self.window_ns / 2 } else { self.window_ns.saturating_mul(8) };
-        self.window_ns = if is_void { window_ns } else { window_ns.clamp(WINDOW_NS_MIN, WINDOW_NS_MAX) };
-        Ok(Some(text))
+        self.cursor = page.next.unwrap_or_else(|| Cursor::after(&part));
+        // Only the lines of a plain query can be read again from any timestamp.
+        self.unsent = Some(Unsent::new(page.parts, request.memory, self.query.stage.is_none()));
+        Ok(())
+    }
+
+    /// Returns the lines of `part` and the number of matches among them. Only these lines stay charged to `request`.
+    async fn read_part(&self, request: &RequestContext, part: &RangeRequest) -> Result<(Page, u64), QueryError> {
+        let (page, matches) = read_lines(&self.dispatcher, request, &self.query, part, Some(self.cursor)).await?;
+        request.release_since(0, page.parts.iter().map(LogEntries::bytes).sum())?;
+        Ok((page, matches))
     }
 
     /// Fails if lines have gone missing since the first page, because only the header can warn of that.
@@ -130,26 +175,5 @@ impl Export {
     /// Returns whether the times that may lack lines are known. They come with a page that has been read.
     pub(crate) fn knows_omissions(&self) -> bool {
         self.announced.is_some()
-    }
-
-    /// Returns whether to try again with a smaller page, because lines may suddenly be longer or denser.
-    fn shrink_after(&mut self, error: &QueryError) -> bool {
-        let may_help = self.page_lines > FIRST_PAGE_LINES || (error.status == 504 && self.window_ns > WINDOW_NS_MIN);
-        self.page_lines = self.page_lines.min(FIRST_PAGE_LINES);
-        self.window_ns = WINDOW_NS_MIN;
-        may_help
-    }
-
-    fn next_part(&self) -> Option<RangeRequest> {
-        let mut part = self.cursor.rest(&self.query.range).filter(|rest| rest.limit > 0)?;
-        if self.query.is_ranked() {
-            return Some(part);
-        }
-        part.limit = part.limit.min(self.page_lines);
-        match part.direction {
-            Direction::Forward => part.end_ns = part.end_ns.min(part.start_ns.saturating_add(self.window_ns)),
-            Direction::Backward => part.start_ns = part.start_ns.max(part.end_ns.saturating_sub(self.window_ns)),
-        }
-        Some(part)
     }
 }

@@ -138,8 +138,8 @@ pub(super) async fn export(engine: &Engine, call: Call) -> Result<ResponseBody, 
     let mut export =
         Export::start(engine.dispatcher.clone(), call.request, LinesQuery::new(range, expr), format).await?;
     // An error of the first page can still become the status.
-    while let Some(page) = export.next_page().await? {
-        first.extend(page);
+    while let Some(piece) = export.next_piece().await? {
+        first.extend(piece);
         if export.knows_omissions() {
             break;
         }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use skald_http_formats::json;
-use skald_logql_engine::{LogEntries, LogEntry};
+use skald_logql_engine::LogEntry;
 use skald_model::write_pairs;
 
 use super::columns::{Columns, TIMESTAMP};
@@ -16,6 +16,8 @@ use crate::error::QueryError;
 pub(crate) enum Format {
     /// One object for each line, with the keys of `logcli`.
     JsonLines,
+    /// The same with the categories of labels apart, as a push needs them.
+    Categorized,
     /// The time, all labels in one cell, and the line.
     Csv,
     /// CSV with chosen columns.
@@ -30,16 +32,17 @@ impl Format {
             "" | "csv" if !columns.is_empty() => Ok(Self::Table(Arc::new(Columns::parse(columns)?))),
             _ if !columns.is_empty() => Err(QueryError::bad_request("columns can be chosen only for the format csv")),
             "" | "jsonl" => Ok(Self::JsonLines),
+            "categorized" => Ok(Self::Categorized),
             "csv" => Ok(Self::Csv),
             "raw" => Ok(Self::Raw),
-            _ => Err(QueryError::bad_request("format must be jsonl, csv or raw")),
+            _ => Err(QueryError::bad_request("format must be jsonl, categorized, csv or raw")),
         }
     }
 
     /// Returns the headers of the response.
     pub(crate) fn headers(&self) -> [(&'static str, &'static str); 3] {
         let (content_type, disposition) = match self {
-            Self::JsonLines => ("application/x-ndjson", "attachment; filename=\"logs.jsonl\""),
+            Self::JsonLines | Self::Categorized => ("application/x-ndjson", "attachment; filename=\"logs.jsonl\""),
             Self::Csv | Self::Table(_) => ("text/csv; charset=utf-8", "attachment; filename=\"logs.csv\""),
             Self::Raw => ("text/plain; charset=utf-8", "attachment; filename=\"logs.txt\""),
         };
@@ -56,14 +59,13 @@ impl Format {
                 out.push(b'\n');
                 out
             }
-            Self::JsonLines | Self::Raw => Vec::new(),
+            Self::JsonLines | Self::Categorized | Self::Raw => Vec::new(),
         }
     }
 
-    pub(super) fn encode(&self, parts: &[LogEntries]) -> Vec<u8> {
-        let mut out = Vec::new();
-        parts.iter().flat_map(|part| part.iter()).for_each(|entry| self.write(&mut out, entry));
-        out
+    /// Returns the text after the last line. A proxy may pass on a transfer that broke off as a complete one.
+    pub(crate) fn ending(&self) -> Vec<u8> {
+        if *self == Self::Categorized { b"{\"end\":true}\n".to_vec() } else { Vec::new() }
     }
 
     /// Returns the last line of an export that has failed.
@@ -71,7 +73,7 @@ impl Format {
         let text = format!("export failed: {error}").replace('\n', " ");
         let mut out = Vec::new();
         match self {
-            Self::JsonLines => json::pairs(&mut out, [("error", text.as_str())].into_iter()),
+            Self::JsonLines | Self::Categorized => json::pairs(&mut out, [("error", text.as_str())].into_iter()),
             Self::Csv | Self::Table(_) => cell(&mut out, &text),
             Self::Raw => out = text.into_bytes(),
         }
@@ -79,7 +81,7 @@ impl Format {
         out
     }
 
-    fn write(&self, out: &mut Vec<u8>, entry: LogEntry<'_>) {
+    pub(super) fn write(&self, out: &mut Vec<u8>, entry: LogEntry<'_>) {
         match self {
             Self::JsonLines => {
                 out.extend_from_slice(b"{\"labels\":");
@@ -87,6 +89,14 @@ impl Format {
                 out.extend_from_slice(b",\"line\":");
                 json::string(out, entry.line());
                 json::plain(out, format_args!(",\"timestamp\":\"{:.9}\"}}", time_of(entry)));
+            }
+            Self::Categorized => {
+                out.extend_from_slice(b"{\"stream\":");
+                json::labels(out, entry.stream());
+                out.extend_from_slice(b",\"value\":");
+                let categories = [entry.structured_metadata(), entry.parsed()];
+                json::log_entry(out, entry.timestamp().0, entry.line(), Some(categories), &[]);
+                out.push(b'}');
             }
             Self::Csv => {
                 let mut labels = String::new();
@@ -157,7 +167,24 @@ fn is_address(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use skald_logql_engine::LogEntries;
+
     use super::*;
+
+    fn encode(format: &Format, entries: &LogEntries) -> String {
+        let mut out = Vec::new();
+        entries.iter().for_each(|entry| format.write(&mut out, entry));
+        String::from_utf8(out).unwrap()
+    }
+
+    #[test]
+    fn categories_stay_apart() {
+        let rows = [("x", 7, "a=1", &[("trace", "t")][..])];
+        let entries = crate::tests::answer("{app=`x`} | logfmt", skald_model::Direction::Forward, &rows);
+        let expect =
+            r#"{"stream":{"app":"x"},"value":["7","a=1",{"structuredMetadata":{"trace":"t"},"parsed":{"a":"1"}}]}"#;
+        assert_eq!(encode(&Format::parse("categorized", "").unwrap(), &entries), format!("{expect}\n"));
+    }
 
     #[test]
     fn chosen_columns() {
@@ -177,7 +204,7 @@ mod tests {
         let mut evaluator = skald_logql_engine::LogEvaluator::new(&log, params).unwrap();
         evaluator.push(&rows.finish()).unwrap();
         let format = Format::parse("csv", "app, app_extracted,user,http.status,took,id,tags,@none").unwrap();
-        let text = String::from_utf8([format.heading(), format.encode(&[evaluator.finish()])].concat()).unwrap();
+        let text = String::from_utf8(format.heading()).unwrap() + &encode(&format, &evaluator.finish());
         let expect = [
             r#""timestamp","app","app_extracted","user","http.status","took","id","tags","'@none""#,
             r#"1970-01-01T00:00:00.000000001Z,"shop","own","'=1+1",502,-1.5,"'007","a, b","""#,
@@ -205,7 +232,7 @@ mod tests {
             let mut evaluator = skald_logql_engine::LogEvaluator::new(&log, params).unwrap();
             evaluator.push(&rows).unwrap();
             let format = Format::parse("csv", "결과,지역,상태,주문.번호,größe,grüße,gr__e,код").unwrap();
-            let text = String::from_utf8(format.encode(&[evaluator.finish()])).unwrap();
+            let text = encode(&format, &evaluator.finish());
             assert_eq!(text.trim_end().split_once(',').unwrap().1, expect, "{stages}");
         }
     }
