@@ -7,6 +7,7 @@
 mod agents;
 mod availability;
 mod closed;
+mod copying;
 mod demoted_labels;
 mod dependencies;
 mod erasure;

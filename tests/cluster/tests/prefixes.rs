@@ -68,8 +68,8 @@ storage_config:
     })))?;
 
     let mut running = Vec::new();
-    for name in ["a", "a-b"] {
-        let address = own_address();
+    let (original, restored) = (own_address(), own_address());
+    for (name, address) in [("a", original), ("a-b", own_address())] {
         let server = Server::start(folder, name, address).await?;
         let lines: Vec<_> = (0..10).map(|n| Line { timestamp: now(), text: format!("{name} {n}") }).collect();
         ensure!(server.1.push(&[("app", "a")], &lines, 100).await?, "pushes are refused");
@@ -80,7 +80,10 @@ storage_config:
     }
     skaldctl(folder, "backup create --config.file a.yaml --repo-config backups.yaml").await?;
     skaldctl(folder, "backup restore --config.file restored.yaml --repo-config backups.yaml").await?;
-    running.push((Server::start(folder, "restored", own_address()).await?, running[0].1.clone()));
+    running.push((Server::start(folder, "restored", restored).await?, running[0].1.clone()));
+    // A restored cluster has the ID of the original, and is still another server.
+    skaldctl(folder, &format!("copy {{app=`a`}} --since 1h --addr {restored}:3100 --target-addr {original}:3100"))
+        .await?;
 
     for (Server(process, client), pushed) in running {
         let found = client.lines(r#"{app="a"}"#, begun, now(), 1000).await?;

@@ -59,6 +59,19 @@ pub(crate) fn add(process: &mut Process) {
         Some(Arc::new(move || Box::pin(overview::render(metrics.clone(), Arc::clone(&shared), rows.clone()))));
     process.route(tenants::router(process.metrics.clone(), process.shared.clone()));
     process.mount.links.push(("/tenants", "tenants, and what each sends, stores and asks"));
+    let gossip = process.shared.gossip.clone();
+    process.mount.ingester_ids = Some(Arc::new(move || ingester_ids(&gossip)));
+}
+
+/// Identifies the runs of the oldest ingesters. The cluster's ID would not do, because a restored backup has the same.
+fn ingester_ids(gossip: &Gossip) -> Vec<String> {
+    /// Two processes agree on one of them even while ingesters restart.
+    const IDS_MAX: usize = 3;
+    let rings = gossip.snapshot();
+    let running = rings.records(INGESTER_RING).filter(|record| !record.instance.is_restored());
+    let mut runs: Vec<_> = running.filter_map(|record| record.instance.incarnation).collect();
+    runs.sort_unstable();
+    runs.iter().take(IDS_MAX).map(|run| format!("{:016x}", run.random)).collect()
 }
 
 fn router(gossip: Gossip, config: RingConfig) -> Router {

@@ -23,7 +23,6 @@ mod wildcard;
 use std::{net::SocketAddr, sync::Arc};
 
 use axum::{
-    Extension, Json,
     extract::{ConnectInfo, MatchedPath, Request, State},
     middleware::Next,
     response::{IntoResponse, Response},
@@ -32,7 +31,7 @@ use http::{HeaderMap, StatusCode, request::Parts};
 use serde_json::{Map, Value, json};
 use skald_access::{AccessError, Requirement, Right, User};
 use skald_config::LimitsHandle;
-use skald_model::ErrorCode;
+use skald_model::{ErrorCode, TenantId};
 
 use self::login::Login;
 pub use self::{
@@ -177,10 +176,17 @@ fn forbidden(text: impl Into<String>) -> ApiError {
     ApiError::push(StatusCode::FORBIDDEN, text.into())
 }
 
-/// Handles `/loki/api/v1/whoami`.
-pub(crate) async fn whoami(user: Option<Extension<Arc<User>>>) -> Json<Value> {
-    let Some(Extension(user)) = user else { return Json(json!({"user": null})) };
+/// Describes the user of a request, and the tenants that the request stands for.
+pub(crate) fn whoami(parts: &Parts) -> Value {
+    let named = tenant::policy(parts).named(&parts.headers).unwrap_or_default();
+    let mut meant: Vec<&str> = named.iter().map(TenantId::as_str).collect();
+    let Some(user) = parts.extensions.get::<Arc<User>>() else {
+        return json!({"user": null, "request_tenants": meant});
+    };
     let selectors: Map<_, _> = user.selectors().map(|(id, bound)| (id.to_owned(), bound.to_string().into())).collect();
     let (tenants, rights): (Vec<_>, Vec<_>) = (user.tenants().collect(), user.rights().collect());
-    Json(json!({"user": user.name(), "tenants": tenants, "rights": rights, "selectors": selectors}))
+    if meant.is_empty() && tenants.len() == 1 {
+        meant.clone_from(&tenants);
+    }
+    json!({"user": user.name(), "tenants": tenants, "rights": rights, "selectors": selectors, "request_tenants": meant})
 }

@@ -39,7 +39,7 @@ pub use auth::{
 pub use peers::{BadAddress, Dialer, Duplex, GrpcPool, ProcessIdentity};
 pub use port::{Inbound, Rejection, TLS_CONNECTION_BYTES};
 pub use process::{Addresses, Lifecycle, Overrides, OverridesError, ServerParts, ServiceHandle, ServiceState};
-pub use router::{FORM_BYTES_MAX, Overview, gzip, is_long_get};
+pub use router::{FORM_BYTES_MAX, IngesterIds, Overview, gzip, is_long_get};
 pub use server::{Mount, Server, ServerError};
 pub use skald_model::NO_AUTH_TENANT;
 pub use tail::{TailClient, TailEnd, TailHandshake};

@@ -18,10 +18,12 @@ use axum::{Extension, Router, extract::DefaultBodyLimit, middleware, response::R
 use tonic::service::Routes;
 use tower_http::{CompressionLevel, catch_panic::CatchPanicLayer, compression::CompressionLayer};
 
-use self::{
-    admin::Admin, admin_port::PortRouting, body_memory::BodyMemory, instrument::Instrument, other_sites::OtherSites,
+pub(crate) use self::admin::Admin;
+pub use self::{
+    admin::{IngesterIds, Overview},
+    long_get::is_long_get,
 };
-pub use self::{admin::Overview, long_get::is_long_get};
+use self::{admin_port::PortRouting, body_memory::BodyMemory, instrument::Instrument, other_sites::OtherSites};
 use crate::{
     api::{ApiError, grpc_error},
     auth::{self, Guard, Logins, Resource, TenantPolicy},
@@ -45,13 +47,11 @@ pub(crate) fn http_router(
     parts: &Arc<ServerParts>,
     logins: Option<Arc<Logins>>,
     services: Router,
-    links: &[(&'static str, &'static str)],
-    overview: Option<admin::Overview>,
+    admin: Admin,
     home: Option<MethodRouter>,
     list_tenants: Option<auth::ListTenants>,
 ) -> Router {
     let has_page = home.is_some();
-    let admin = Admin { parts: Arc::clone(parts), links: links.to_vec(), overview };
     let routes = admin::router(admin, home.clone())
         .merge(Resource::router(&parts.config))
         .merge(services)

@@ -13,7 +13,7 @@ use crate::{
     peers::{Dialer, ProcessIdentity},
     port::{Connections, Port, SharedRouter},
     process::{Addresses, ServerParts, ServiceHandle, ServiceState},
-    router::{admin_port, grpc_router, guard_external, http_router},
+    router::{Admin, admin_port, grpc_router, guard_external, http_router},
     telemetry::{MetricRegistry, open_files_max},
     tls::{Handshakes, Tls},
 };
@@ -32,6 +32,8 @@ pub struct Mount {
     pub links: Vec<(&'static str, &'static str)>,
     /// The figures on `/status`.
     pub overview: Option<crate::Overview>,
+    /// For `whoami`.
+    pub ingester_ids: Option<crate::IngesterIds>,
     /// Handler of `/`. Without one, `/` shows the same page as `/status`.
     pub home: Option<MethodRouter>,
     /// With this, `X-Scope-OrgID: *` stands for all tenants in queries.
@@ -111,7 +113,8 @@ impl Server {
         let logins = logins.await.map_err(ServerError::Auth)?;
         let (health, _) = tonic_health::server::health_reporter();
         let starting = Router::new().fallback(|| async { ApiError::unavailable("starting", Duration::from_secs(1)) });
-        let starting = http_router(&parts, logins.clone(), starting, &[], None, None, None);
+        let admin = Admin { parts: Arc::clone(&parts), links: Vec::new(), overview: None, ingester_ids: None };
+        let starting = http_router(&parts, logins.clone(), starting, admin, None, None);
         let http_routes = SharedRouter::new(starting.clone());
         let grpc_starting =
             Router::new().fallback(|| async { tonic::Status::unavailable("starting").into_http::<axum::body::Body>() });
@@ -203,7 +206,7 @@ impl Server {
 
     /// Installs the routes of the services. The process is not ready before this call.
     pub async fn mount(&mut self, mount: Mount) {
-        let Mount { http, mut grpc, external_grpc, links, overview, home, list_tenants } = mount;
+        let Mount { http, mut grpc, external_grpc, links, overview, ingester_ids, home, list_tenants } = mount;
         let (health, service) = tonic_health::server::health_reporter();
         health.set_service_status("", ServingStatus::Serving).await;
         self.health = health;
@@ -214,7 +217,8 @@ impl Server {
         }
         self.grpc_routes.set(self.identity.guard_grpc(grpc_router(&self.parts, grpc.routes(), external)));
         let http = http.fallback(|| async { ApiError::not_found() });
-        let http = http_router(&self.parts, self.logins.clone(), http, &links, overview, home, list_tenants);
+        let admin = Admin { parts: Arc::clone(&self.parts), links, overview, ingester_ids };
+        let http = http_router(&self.parts, self.logins.clone(), http, admin, home, list_tenants);
         if let Some((_, routes)) = &self.admin {
             routes.set(admin_port::router(http.clone()));
         }

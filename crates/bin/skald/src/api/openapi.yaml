@@ -375,7 +375,7 @@ paths:
         - {$ref: "#/components/parameters/start"}
         - {$ref: "#/components/parameters/end"}
         - {$ref: "#/components/parameters/since"}
-        - {name: format, in: query, schema: {type: string, default: jsonl}, description: "`jsonl`, `csv` or `raw`."}
+        - {name: format, in: query, schema: {type: string, default: jsonl}, description: "`jsonl`, `csv`, `raw`, or `categorized`: JSON lines with the `stream` and one `value` of a `query_range` response that keeps structured metadata apart, and at last `{\"end\":true}`."}
         - {name: columns, in: query, schema: {type: string}, description: "Labels or fields with a column of their own in CSV, such as `user,status`. `line` is the line."}
         - {name: direction, in: query, schema: {type: string, default: forward}, description: "`backward` begins with the newest line."}
         - {name: limit, in: query, schema: {type: integer}, description: "Maximum number of matching lines. Default: all."}
@@ -1140,7 +1140,7 @@ paths:
     get:
       tags: [Process status]
       summary: Get the authenticated user
-      responses: {"200": {description: "`user`, `tenants`, `rights` and `selectors`; without users, `user` is `null`.", content: {application/json: {}}}}
+      responses: {"200": {description: "`user`, `tenants`, `rights` and `selectors`; without users, `user` is `null`. `request_tenants` lists the tenants that this request stands for. Two addresses with a common entry in `ingester_ids` lead to one cluster.", content: {application/json: {}}}}
       x-examples: [{params: {}, status: 200}]
   /.well-known/oauth-protected-resource:
     x-needs: none

@@ -4,9 +4,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::RangeArgs;
+use super::{RangeArgs, range::RequireRange};
 
 #[derive(Debug, Args)]
+#[command(require_range())]
 pub(crate) struct CopyArgs {
     /// The lines to copy: a stream selector, which filters and parsers may follow
     #[arg(value_name = "SELECTOR")]
@@ -35,7 +36,10 @@ pub(crate) struct CopyArgs {
     /// Certificates (PEM) to trust for the target instead of the system's
     #[arg(long, value_name = "FILE", requires = "target_addr")]
     pub(crate) target_ca_cert: Option<String>,
-    /// The file that holds the position, so that the same command resumes an interrupted copy. It is removed at the end
+    /// Do not count the target's lines at the end, for a target without LogQL or a login that may only push
+    #[arg(long)]
+    pub(crate) unchecked: bool,
+    /// The file that holds the position, so that the same command resumes a copy or counts again. It is removed at the end
     #[arg(long, value_name = "FILE", default_value = "skaldctl-copy.json")]
     pub(crate) state: PathBuf,
 }

@@ -1,19 +1,24 @@
 //! `copy`: reads lines page by page, oldest first, and pushes them to another tenant or server.
 //!
-//! [`source`] reads a page, [`batches`] divides it into pushes, and [`state`] saves the position once the target has
-//! answered them all. A copy that resumes therefore sends at most one page again, and skips nothing.
+//! [`identity`] makes sure that the target is not the source. [`source`] reads a page, [`batches`] divides it into pushes,
+//! and [`state`] saves the position once the target has answered them all. A copy that resumes therefore sends at most one
+//! page again, and skips nothing. At the end, [`check`] counts the lines in the target.
 
 mod batches;
+mod check;
+mod identity;
 mod source;
 mod state;
 
 use anyhow::{Context, anyhow, bail, ensure};
-use skald_http_formats::MAY_LACK_LINES;
-use skald_logql::syntax::ast::Stage;
+use skald_logql::{LogExpr, syntax::ast::Stage};
+use skald_model::DETECTED_LEVEL;
 
 use self::{
     batches::Batch,
-    source::{Page, Source},
+    check::Target,
+    identity::Identity,
+    source::{Page, Reader, Source},
     state::State,
 };
 use crate::{
@@ -24,30 +29,37 @@ use crate::{
     progress::Progress,
     pushing::{self, Outcome},
     session::Session,
-    table::{self, counted},
-    time::rfc3339_nanos,
+    table::counted,
+    time::{Range, rfc3339_nanos},
 };
 
 /// Attempts of a push that the target answers with 429. They take about an hour.
 const LIMITED_TRIES_MAX: u32 = 120;
 
-/// Attempts of a query, unless `--retries` asks for more. They outlast the restart of a server.
+/// Retries of a query, unless `--retries` asks for more. Those of the source outlast the restart of a server. The target
+/// may serve no queries at all.
 const SOURCE_RETRIES_MIN: u32 = 9;
+const TARGET_RETRIES_MIN: u32 = 2;
 
 /// Number of streams that the report of a refused push names.
 const STREAMS_NAMED_MAX: usize = 20;
+
+/// Without this header, VictoriaLogs takes a line of JSON apart and does not keep its text.
+const KEEP_LINES_WHOLE: &str = "VL-Loki-Disable-Message-Parsing: true";
 
 /// Runs `copy`.
 ///
 /// # Errors
 /// If a server fails for good, or the copy has ended but may differ from the source.
 pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &CopyArgs) -> anyhow::Result<()> {
-    check_query(&args.query)?;
-    let target_args = target_args(server, args);
-    let target = Client::new(&target_args)?;
+    let expr = check_query(&args.query)?;
+    let source_args = for_queries(server.clone(), SOURCE_RETRIES_MIN);
+    let mut target_args = for_queries(target_args(server, args), TARGET_RETRIES_MIN);
+    target_args.headers.push(KEEP_LINES_WHOLE.to_owned());
+    let (source_client, target_client) = (Client::new(&source_args)?, Client::new(&target_args)?);
     let place =
         |client: &Client, args: &ServerArgs| format!("{} {}", client.page_url(), args.org_id().unwrap_or_default());
-    let (from, to) = (place(&session.client, server), place(&target, &target_args));
+    let (from, to) = (place(&source_client, server), place(&target_client, &target_args));
     ensure!(from != to, Usage("the target is the source; give --target-addr or --target-org-id another value".into()));
 
     let job = format!("{} {:?} from {from} to {to}", args.query, args.range);
@@ -59,26 +71,39 @@ pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &CopyArgs)
         }
         None => State::new(job, args.range.resolve(session.now, &session.zone)?),
     };
-    // With this tag, the source fails a query instead of answering without its ingesters.
-    let tags = server.query_tags.iter().map(String::as_str).chain(["source=copy"]).collect::<Vec<_>>().join(",");
-    let retries = server.retries.max(SOURCE_RETRIES_MIN);
-    let mut source =
-        Source::connect(ServerArgs { query_tags: Some(tags), retries, ..server.clone() }, &args.query).await?;
-    state.save(&args.state)?;
+    // The session's client lacks the added retries, so a mistyped address fails at once.
+    let own = Identity::of_source(&session.client).await?;
+    let other = Identity::of(&target_client).await.context("the target")?;
+    if let Some(other) = &other {
+        own.check_target(other, source_client.page_url() == target_client.page_url())?;
+    }
 
-    let copy = Copy { session, target, progress: Progress::new(session.notes, false) };
-    let copied = copy.pages(&mut source, &mut state, args).await;
+    let metadata_names = &source::metadata_names(&source_client).await.context("the source")?;
+    let source = Source { client: &source_client, query: &args.query, metadata_names, retries: source_args.retries };
+    let selector = target_selector(expr, metadata_names);
+    let streams = Source { client: &target_client, query: &selector, retries: target_args.retries, ..source };
+    let target = Target { streams, has_exports: other.is_some() };
+    let copy = Copy { session, args, target, progress: Progress::new(session.notes, false) };
+    let copied = copy.pages(source.read(Range { start: state.reached_ns, end: state.end_ns }), &mut state).await;
     copy.progress.finish();
-    copied.with_context(|| format!("stopped after {}; the same command resumes", counted(state.lines, "line")))?;
+    copied?;
+    session.notes.print(&state.summary());
+
+    let mut faults = state.faults();
+    if args.unchecked {
+        session.notes.print("the target's lines were not counted");
+        faults.extend((state.refused_lines > 0).then(|| "the target refused lines".to_owned()));
+    } else {
+        // The count also decides about refused pushes: Loki refuses old lines that it already has.
+        copy.count(source, &state).await?;
+    }
     State::remove(&args.state)?;
-    session.notes.print(&format!("sent {} ({})", counted(state.lines, "line"), table::bytes(state.bytes)));
-    let faults = state.faults();
     ensure!(faults.is_empty(), "the copy may differ from the source: {}", faults.join("; "));
     Ok(())
 }
 
 /// Refuses stages that change lines or labels, because the result would be no copy.
-fn check_query(query: &str) -> anyhow::Result<()> {
+fn check_query(query: &str) -> anyhow::Result<LogExpr> {
     let expr = skald_logql::parse_log_selector(query).map_err(|error| anyhow!(Usage(error.to_string())))?;
     let changes = |stage: &&Stage| {
         use Stage::{Decolorize, Drop, Keep, LabelFormat, LineFormat, Unpack};
@@ -86,7 +111,7 @@ fn check_query(query: &str) -> anyhow::Result<()> {
     };
     match expr.stages.iter().find(changes) {
         Some(stage) => bail!(Usage(format!("a copy keeps lines and labels as they are, so it cannot have `{stage}`"))),
-        None => Ok(()),
+        None => Ok(expr),
     }
 }
 
@@ -106,42 +131,61 @@ fn target_args(source: &ServerArgs, args: &CopyArgs) -> ServerArgs {
         bearer_token_file: args.target_bearer_token_file.clone(),
         ca_cert: args.target_ca_cert.clone(),
         timeout: source.timeout,
+        retries: source.retries,
         ..ServerArgs::default()
     }
 }
 
+/// Adds the options of the queries of a copy. With the tag, Skald fails a query instead of answering without its ingesters.
+fn for_queries(args: ServerArgs, retries_min: u32) -> ServerArgs {
+    let tags = args.query_tags.iter().map(String::as_str).chain(["source=copy"]).collect::<Vec<_>>().join(",");
+    ServerArgs { query_tags: Some(tags), retries: args.retries.max(retries_min), nocache: true, ..args }
+}
+
+/// Returns a selector for at least the streams that `expr` creates in the target, whose selectors need not test the level
+/// or `metadata_names`.
+fn target_selector(mut expr: LogExpr, metadata_names: &[String]) -> String {
+    const ANY_STREAM: &str = r#"{service_name=~".+"}"#;
+    expr.stages.clear();
+    expr.matchers.retain(|it| it.name() != DETECTED_LEVEL && metadata_names.iter().all(|name| name != it.name()));
+    let selector = expr.to_string();
+    if skald_logql::parse_log_selector(&selector).is_ok() { selector } else { ANY_STREAM.to_owned() }
+}
+
 struct Copy<'a> {
     session: &'a Session,
-    target: Client,
+    args: &'a CopyArgs,
+    target: Target<'a>,
     progress: Progress,
 }
 
 impl Copy<'_> {
-    /// Copies from the position in `state` to its end. Each page is read while the one before it is sent.
-    async fn pages(&self, source: &mut Source, state: &mut State, args: &CopyArgs) -> anyhow::Result<()> {
-        let (resumed_ns, resumed_bytes, end_ns) = (state.reached_ns, state.bytes, state.end_ns);
-        let mut read = source.page(state.position.clone(), end_ns).await;
-        while let Some(page) = read.context("the source")? {
-            let (next, before) = (page.next.clone(), state.bytes);
-            let sent;
-            (sent, read) = tokio::join!(self.send(page, state), source.page(next.clone(), end_ns));
-            sent.context("the target")?;
-            state.position = next;
-            state.save(&args.state)?;
+    /// Copies from the position in `state` to its end.
+    async fn pages(&self, mut reader: Reader<'_>, state: &mut State) -> anyhow::Result<()> {
+        let (resumed_ns, resumed_bytes) = (state.reached_ns, state.bytes);
+        let stopped =
+            |state: &State| format!("stopped after {}; the same command resumes", counted(state.lines, "line"));
+        // A range that the source refuses leaves no state behind.
+        let mut next = reader.page().await.context("the source")?;
+        state.save(&self.args.state)?;
+        while let Some(page) = next {
+            let before = state.bytes;
+            self.send(page, state).await.context("the target").with_context(|| stopped(state))?;
+            state.save(&self.args.state)?;
 
             let share_left =
-                end_ns.abs_diff(state.reached_ns) as f64 / state.reached_ns.abs_diff(resumed_ns).max(1) as f64;
+                state.end_ns.abs_diff(state.reached_ns) as f64 / state.reached_ns.abs_diff(resumed_ns).max(1) as f64;
             self.progress.advance(state.bytes - before);
             let left = ((state.bytes - resumed_bytes) as f64 * share_left) as u64;
             self.progress.continue_with(format!("up to {}", self.time(state.reached_ns)), left);
+            next = reader.page().await.context("the source").with_context(|| stopped(state))?;
         }
         Ok(())
     }
 
     /// Sends the lines of `page`, and counts them and all faults in `state`.
     async fn send(&self, page: Page, state: &mut State) -> anyhow::Result<()> {
-        // The client has printed these warnings.
-        state.has_gaps |= page.warnings.iter().any(|warning| warning.starts_with(MAY_LACK_LINES));
+        state.has_gaps |= page.has_gaps;
         for (labels, timestamp) in &page.changed {
             let time = self.time(*timestamp);
             self.print(&format!(
@@ -149,22 +193,48 @@ impl Copy<'_> {
             ));
         }
         state.changed_lines += page.changed.len() as u64;
-        let (mut lines, mut bytes) = (0, 0);
-        for batch in batches::of(page.streams) {
+        self.target.tally(&mut state.tallies, &page.lines, state.end_ns, !self.args.unchecked).await;
+        for batch in batches::of(page.lines) {
             let body = pushing::encode(&batch.request)?;
+            let lines = batch.request.streams.iter().map(|stream| stream.entries.len() as u64).sum::<u64>();
             let note = |text: &str| self.progress.suspend(|| self.session.notes.print(text));
-            match pushing::send(&self.target, body, LIMITED_TRIES_MAX, note).await? {
-                Outcome::Stored => {}
+            match pushing::send(self.target.streams.client, body, LIMITED_TRIES_MAX, note).await? {
+                Outcome::Stored => (state.lines, state.bytes) = (state.lines + lines, state.bytes + batch.line_bytes),
                 Outcome::Rejected(error) => {
-                    state.refused_pushes += 1;
+                    state.refused_lines += lines;
                     self.report(&batch, &error);
                 }
                 Outcome::GivenUp(error, tries) => return Err(error.context(format!("given up after {tries} tries"))),
             }
-            lines += batch.request.streams.iter().map(|stream| stream.entries.len() as u64).sum::<u64>();
-            bytes += batch.line_bytes;
         }
-        (state.lines, state.bytes, state.reached_ns) = (state.lines + lines, state.bytes + bytes, page.reached_ns);
+        state.reached_ns = page.end_ns;
+        Ok(())
+    }
+
+    /// Fails unless the target has every line. The state stays then, so that the same command only counts again.
+    async fn count(&self, source: Source<'_>, state: &State) -> anyhow::Result<()> {
+        let (mut missing, file) = (0, self.args.state.display());
+        for tally in &state.tallies {
+            let lacked = self.target.missing(tally, source).await.map_err(|error| {
+                anyhow!(
+                    "the target's lines cannot be counted: {error:#}. The same command counts again, and with \
+                     --unchecked it ends without a count. To send the lines again, remove {file}"
+                )
+            })?;
+            if lacked > 0 {
+                let (lines, first, last) =
+                    (counted(lacked, "line"), self.time(tally.first_ns), self.time(tally.last_ns));
+                self.print(&format!("warning: the target lacks {lines} from {first} to {last}"));
+            }
+            missing += lacked;
+        }
+        let all = counted(state.tallies.iter().map(|tally| tally.lines).sum::<u64>(), "line");
+        ensure!(
+            missing == 0,
+            "the target lacks {missing} of {all}. Loki shows old lines only after its flush, so the same command counts \
+             again. To send the lines again, remove {file}"
+        );
+        self.session.notes.print(&format!("counted {all} in the target"));
         Ok(())
     }
 
@@ -190,5 +260,22 @@ impl Copy<'_> {
 
     fn print(&self, text: &str) {
         self.progress.suspend(|| notes::print(text));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_target_is_selected_by_labels_alone() {
+        for (query, expect) in [
+            (r#"{app="a", env!="b"} |= "x" | json"#, r#"{app="a", env!="b"}"#),
+            (r#"{app="a", pod="p", detected_level="error"}"#, r#"{app="a"}"#),
+            (r#"{pod="p", env!="b"}"#, r#"{service_name=~".+"}"#),
+            (r#"{pod="p"}"#, r#"{service_name=~".+"}"#),
+        ] {
+            assert_eq!(target_selector(check_query(query).unwrap(), &["pod".to_owned()]), expect);
+        }
     }
 }

@@ -190,7 +190,7 @@ impl<S: Sync> FromRequestParts<S> for Tenants {
 }
 
 /// The policy that the server attached, or the strict one if there is none.
-fn policy(parts: &Parts) -> Arc<TenantPolicy> {
+pub(super) fn policy(parts: &Parts) -> Arc<TenantPolicy> {
     parts.extensions.get::<Arc<TenantPolicy>>().cloned().unwrap_or_else(|| Arc::new(TenantPolicy::required()))
 }
 

@@ -9,7 +9,7 @@ use axum::{
     routing::{MethodRouter, get},
 };
 use futures::future::BoxFuture;
-use http::{HeaderMap, StatusCode, header};
+use http::{HeaderMap, StatusCode, header, request::Parts};
 use serde::{Deserialize, Serialize};
 use skald_config::{Config, LogLevel, as_yaml, diff_yaml};
 use skald_runtime::blocking;
@@ -25,12 +25,16 @@ use crate::{
 /// Renders the figures at the top of `/status`.
 pub type Overview = Arc<dyn Fn() -> BoxFuture<'static, Markup> + Send + Sync>;
 
+/// Lists some running ingesters, by which a client recognises one cluster at two addresses.
+pub type IngesterIds = Arc<dyn Fn() -> Vec<String> + Send + Sync>;
+
 /// State of the admin handlers.
 pub(crate) struct Admin {
     pub(crate) parts: Arc<ServerParts>,
     /// Pages of the services, linked from `/status`.
     pub(crate) links: Vec<(&'static str, &'static str)>,
     pub(crate) overview: Option<Overview>,
+    pub(crate) ingester_ids: Option<IngesterIds>,
 }
 
 /// Paths and descriptions of the built-in pages.
@@ -57,9 +61,15 @@ pub(crate) fn router(admin: Admin, home: Option<MethodRouter>) -> Router {
         .route("/metrics", get(metrics))
         .route("/log_level", get(log_level).post(set_log_level))
         .route("/loki/api/v1/status/buildinfo", get(build_info))
-        .route("/loki/api/v1/whoami", get(crate::auth::whoami))
+        .route("/loki/api/v1/whoami", get(whoami))
         .with_state(admin)
         .route("/", home)
+}
+
+async fn whoami(State(admin): State<Arc<Admin>>, parts: Parts) -> Json<serde_json::Value> {
+    let mut identity = crate::auth::whoami(&parts);
+    identity["ingester_ids"] = admin.ingester_ids.as_ref().map_or_else(Vec::new, |list| list()).into();
+    Json(identity)
 }
 
 async fn ready(State(admin): State<Arc<Admin>>) -> Response {

@@ -20,15 +20,19 @@ pub(super) struct Batch {
     bytes: usize,
 }
 
-pub(super) fn of(streams: BTreeMap<String, Vec<Line>>) -> Vec<Batch> {
+pub(super) fn of(lines: Vec<Line>) -> Vec<Batch> {
+    let mut streams = BTreeMap::<_, Vec<_>>::new();
+    for line in lines {
+        streams.entry(line.labels.clone()).or_default().push(line);
+    }
     let (mut batches, mut batch) = (Vec::new(), Batch::default());
-    for (labels, lines) in streams {
+    for lines in streams.into_values() {
         let may_begin = cuts(&lines);
         for (line, may_begin) in lines.into_iter().zip(may_begin) {
             if may_begin && batch.bytes >= BATCH_BYTES {
                 batches.push(std::mem::take(&mut batch));
             }
-            batch.add(&labels, line);
+            batch.add(line);
         }
     }
     batches.extend((batch.bytes > 0).then_some(batch));
@@ -51,9 +55,9 @@ fn cuts(lines: &[Line]) -> Vec<bool> {
 }
 
 impl Batch {
-    fn add(&mut self, labels: &str, Line { timestamp, text, metadata }: Line) {
-        if self.request.streams.last().is_none_or(|stream| stream.labels != labels) {
-            self.request.streams.push(StreamAdapter { labels: labels.to_owned(), entries: Vec::new(), hash: 0 });
+    fn add(&mut self, Line { labels, timestamp, text, metadata }: Line) {
+        if self.request.streams.last().is_none_or(|stream| *stream.labels != *labels) {
+            self.request.streams.push(StreamAdapter { labels: labels.to_string(), entries: Vec::new(), hash: 0 });
             self.times.push((timestamp, timestamp));
             self.bytes += labels.len();
         }
@@ -83,6 +87,7 @@ mod tests {
             [("abcde", &[2, 2, 1][..]), ("abcad", &[4, 1]), ("ab a a", &[2, 2]), ("aaaa b", &[4, 1]), ("", &[])]
         {
             let line = |timestamp, letter: char| Line {
+                labels: "{a=\"b\"}".into(),
                 timestamp,
                 text: letter.to_string().repeat(600_000),
                 metadata: BTreeMap::new(),
@@ -90,7 +95,7 @@ mod tests {
             let instants = (0..).zip(lines.split(' '));
             let stream =
                 instants.flat_map(|(timestamp, letters)| letters.chars().map(move |letter| line(timestamp, letter)));
-            let batches = of([("{a=\"b\"}".to_owned(), stream.collect())].into());
+            let batches = of(stream.collect());
             assert_eq!(
                 batches.iter().map(|batch| batch.request.streams[0].entries.len()).collect::<Vec<_>>(),
                 expect,

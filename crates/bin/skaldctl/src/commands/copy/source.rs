@@ -1,70 +1,67 @@
-//! Reads the lines to copy, in pages of a bounded size, with their labels and structured metadata apart.
+//! Reads lines from exports, oldest first, in pages of a bounded size.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
 
-use anyhow::{Context, bail};
-use reqwest::StatusCode;
-use serde::{Deserialize, Serialize};
+use anyhow::{Context, bail, ensure};
+use bytes::{Bytes, BytesMut};
+use reqwest::{Response, StatusCode};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use skald_http_formats::WARNING;
 use skald_model::{ErrorCode, Labels};
 
 use crate::{
-    cli::ServerArgs,
-    client::{Client, ServerError},
+    client::{self, Client, ServerError},
     params::nanos_param,
-    response::Envelope,
+    retry,
+    time::Range,
 };
 
-const PATH: &str = "loki/api/v1/query_range";
-
-/// Lines of the first page, and of any page. The second is the default of `max_entries_limit_per_query`.
-const LINES_INITIAL: usize = 100;
-const LINES_MAX: usize = 5000;
-
-/// A page should have about this many bytes of JSON. Long lines make the following pages shorter.
+/// A page ends with the first timestamp that fills this many bytes of JSON.
 const PAGE_BYTES: usize = 4 << 20;
+/// The position is a time, so a page cannot end amid the lines of one timestamp.
+const PAGE_BYTES_MAX: usize = 1 << 30;
 
-/// The range is read in spans of a day, because a server limits the range of a query.
-const SPAN_NS: i64 = 86_400_000_000_000;
-const SPAN_NS_MIN: i64 = 60_000_000_000;
+/// The lengths of one export, which shrinks while it exceeds the server's limits on the range or the bytes of a query.
+/// Exports end at multiples of their length, as the windows of storage do.
+const SPANS_NS: [i64; 5] = [30 * 1440 * MINUTE_NS, 1440 * MINUTE_NS, 120 * MINUTE_NS, 10 * MINUTE_NS, MINUTE_NS];
+const MINUTE_NS: i64 = 60_000_000_000;
 
-/// The place of the first line that has not been read.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub(super) struct Position {
-    start_ns: i64,
-    /// The end of the span that begins at `start_ns`, and the server's cursor in it. `None` before its first page.
-    within: Option<(i64, String)>,
-}
-
+#[derive(Default)]
 pub(super) struct Page {
-    /// The lines of each stream, in order.
-    pub(super) streams: BTreeMap<String, Vec<Line>>,
+    /// In the order of time.
+    pub(super) lines: Vec<Line>,
     /// The streams and timestamps of the lines in which the server has replaced invalid UTF-8.
-    pub(super) changed: Vec<(String, i64)>,
-    pub(super) warnings: Vec<String>,
-    pub(super) reached_ns: i64,
-    pub(super) next: Position,
+    pub(super) changed: Vec<(Arc<str>, i64)>,
+    /// Whether the server has warned that it may lack lines. The client has printed that.
+    pub(super) has_gaps: bool,
+    /// This page and the earlier ones have all lines before this time, and no others.
+    pub(super) end_ns: i64,
 }
 
 pub(super) struct Line {
+    pub(super) labels: Arc<str>,
     pub(super) timestamp: i64,
     pub(super) text: String,
     pub(super) metadata: BTreeMap<String, String>,
 }
 
-#[derive(Default, Deserialize)]
-struct Data {
-    result: Vec<Stream>,
-    cursor: Option<String>,
+/// A line of the format `categorized`. The last one has only `end` or `error`.
+#[derive(Deserialize)]
+struct Record<'a> {
+    #[serde(borrow)]
+    stream: Option<&'a RawValue>,
+    value: Option<Entry>,
+    error: Option<String>,
+    #[serde(default)]
+    end: bool,
 }
 
 #[derive(Deserialize)]
-struct Stream {
-    stream: BTreeMap<String, String>,
-    values: Vec<Entry>,
-}
-
-#[derive(Deserialize)]
-struct Entry(String, String, #[serde(default)] Categories);
+struct Entry(String, String, Categories);
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -72,92 +69,156 @@ struct Categories {
     structured_metadata: BTreeMap<String, String>,
 }
 
-pub(super) struct Source {
-    client: Client,
-    query: String,
+/// The labels of a stream as they are sent, and those that become metadata.
+struct Stream(Arc<str>, Vec<(String, String)>);
+
+/// The lines of a query at a server.
+#[derive(Clone, Copy)]
+pub(super) struct Source<'a> {
+    pub(super) client: &'a Client,
+    pub(super) query: &'a str,
     /// The metadata that the server returns as labels.
-    metadata_names: Vec<String>,
-    lines: usize,
-    /// These shrink when the server refuses them.
-    lines_max: usize,
-    span_ns: i64,
+    pub(super) metadata_names: &'a [String],
+    /// Retries of one page.
+    pub(super) retries: u32,
 }
 
-impl Position {
-    pub(super) fn at(start_ns: i64) -> Self {
-        Self { start_ns, within: None }
+pub(super) struct Reader<'a> {
+    source: Source<'a>,
+    /// The times of the lines that have not been returned.
+    rest: Range,
+    /// Index into [`SPANS_NS`].
+    span: usize,
+    export: Option<Export>,
+}
+
+/// A response that is being received.
+struct Export {
+    response: Response,
+    end_ns: i64,
+    received: BytesMut,
+    /// The record that begins the next page.
+    ahead: Option<Bytes>,
+}
+
+impl<'a> Source<'a> {
+    pub(super) fn read(self, range: Range) -> Reader<'a> {
+        Reader { source: self, rest: range, span: 0, export: None }
+    }
+
+    fn stream(&self, json: &str) -> anyhow::Result<Stream> {
+        let mut labels: BTreeMap<String, String> = serde_json::from_str(json)?;
+        // A stream needs a label.
+        let may_move = labels.keys().any(|name| !self.metadata_names.contains(name));
+        let names = self.metadata_names.iter().filter(|_| may_move);
+        let moved = names.filter_map(|name| labels.remove_entry(name)).collect();
+        Ok(Stream(Labels::from_pairs(labels).to_string().into(), moved))
     }
 }
 
-impl Source {
-    /// # Errors
-    /// If the server cannot be reached, or has no cursors. Loki would ignore them, and its first page would pass for the last.
-    pub(super) async fn connect(mut args: ServerArgs, query: &str) -> anyhow::Result<Self> {
-        args.headers.push("X-Loki-Response-Encoding-Flags: categorize-labels".to_owned());
-        let probe = vec![
-            ("query", query.to_owned()),
-            ("since", "1s".into()),
-            ("limit", "1".into()),
-            ("cursor", "invalid".into()),
-        ];
-        // A mistyped address should fail at once.
-        match Client::new(&ServerArgs { retries: 0, ..args.clone() })?.get_bytes(PATH, probe).await {
-            Ok(_) => bail!(
-                "the source must be Skald, because a copy needs its cursors. For Loki, see `skaldctl import loki`"
-            ),
-            Err(error)
-                if error.downcast_ref::<ServerError>().is_some_and(|it| it.status == StatusCode::BAD_REQUEST) => {}
-            Err(error) => return Err(error.context("the source")),
-        }
-        let (client, query) = (Client::new(&args)?, query.to_owned());
-        let metadata_names = metadata_names(&client).await.context("the source")?;
-        Ok(Self { client, query, metadata_names, lines: LINES_INITIAL, lines_max: LINES_MAX, span_ns: SPAN_NS })
-    }
-
-    /// Returns the page at `position`, or `None` at `end_ns`.
-    pub(super) async fn page(&mut self, position: Position, end_ns: i64) -> anyhow::Result<Option<Page>> {
-        let Position { start_ns, within } = position;
-        if start_ns >= end_ns {
+impl Reader<'_> {
+    /// Returns the next page, or `None` at the end. An export that breaks off is begun again at the start of the page.
+    pub(super) async fn page(&mut self) -> anyhow::Result<Option<Page>> {
+        if self.rest.start >= self.rest.end {
             return Ok(None);
         }
+        let (mut retries, mut backoff) = (0, retry::backoff());
         loop {
-            let first = || (start_ns.saturating_add(self.span_ns).min(end_ns), "new".to_owned());
-            let (until_ns, cursor) = within.clone().unwrap_or_else(first);
-            let params = vec![
-                ("query", self.query.clone()),
-                ("start", nanos_param(start_ns)),
-                ("end", nanos_param(until_ns)),
-                ("direction", "forward".to_owned()),
-                ("limit", self.lines.to_string()),
-                ("cursor", cursor),
-            ];
-            let error = match self.client.get_bytes(PATH, params).await {
-                Ok(body) => {
-                    let page = parse(&body, start_ns, until_ns, &self.metadata_names)?;
-                    let count: usize = page.streams.values().map(Vec::len).sum();
-                    if count > 0 {
-                        self.lines = (count * PAGE_BYTES / body.len()).min(self.lines * 4).clamp(1, self.lines_max);
-                    }
+            let error = match self.try_page().await {
+                Ok(page) => {
+                    self.rest.start = page.end_ns;
                     return Ok(Some(page));
                 }
                 Err(error) => error,
             };
-            match error.downcast_ref::<ServerError>().map(|error| error.code) {
-                Some(ErrorCode::EntriesLimit) if self.lines > 1 => {
-                    self.lines /= 2;
-                    self.lines_max = self.lines;
-                }
-                Some(ErrorCode::LengthLimit) if within.is_none() && self.span_ns > SPAN_NS_MIN => self.span_ns /= 2,
-                _ => return Err(error),
+            if exceeds_limit(&error) && self.span + 1 < SPANS_NS.len() {
+                self.span += 1;
+            } else if retries < self.source.retries && !client::is_permanent(&error) {
+                retries += 1;
+                backoff.sleep().await;
+            } else {
+                return Err(error);
             }
+        }
+    }
+
+    async fn try_page(&mut self) -> anyhow::Result<Page> {
+        let mut export = match self.export.take() {
+            Some(export) => export,
+            None => self.open().await?,
+        };
+        let has_gaps = export.response.headers().contains_key(WARNING);
+        let mut page = Page { has_gaps, end_ns: export.end_ns, ..Page::default() };
+        let (mut streams, mut bytes) = (HashMap::<String, Stream>::new(), 0);
+        loop {
+            let json = export.record().await?;
+            let (stream, Entry(timestamp, text, Categories { structured_metadata: mut metadata })) =
+                match serde_json::from_slice(&json).context("the server sent something else than lines")? {
+                    Record { stream: Some(stream), value: Some(entry), .. } => (stream.get(), entry),
+                    Record { end: true, .. } => return Ok(page),
+                    Record { error, .. } => bail!(error.unwrap_or_else(|| "the server sent an empty record".into())),
+                };
+            let timestamp = timestamp.parse().with_context(|| format!("{timestamp:?} is no timestamp"))?;
+            if bytes >= PAGE_BYTES && page.lines.last().is_some_and(|last| last.timestamp != timestamp) {
+                self.export = Some(Export { ahead: Some(json), ..export });
+                return Ok(Page { end_ns: timestamp, ..page });
+            }
+            bytes += json.len();
+            ensure!(bytes <= PAGE_BYTES_MAX, "the lines at {timestamp} exceed 1 GiB; copy fewer streams at a time");
+            let Stream(labels, moved) = match streams.get(stream) {
+                Some(known) => known,
+                None => streams.entry(stream.to_owned()).or_insert(self.source.stream(stream)?),
+            };
+            metadata.extend(moved.iter().cloned());
+            if metadata.values().chain([&text]).any(|text| text.contains('\u{fffd}')) && has_escaped_replacement(&json)
+            {
+                page.changed.push((labels.clone(), timestamp));
+            }
+            page.lines.push(Line { labels: labels.clone(), timestamp, text, metadata });
+        }
+    }
+
+    async fn open(&self) -> anyhow::Result<Export> {
+        let (Range { start, end }, span_ns) = (self.rest, SPANS_NS[self.span]);
+        let end_ns = start.saturating_add(span_ns - start.rem_euclid(span_ns)).min(end);
+        let params = vec![
+            ("query", self.source.query.to_owned()),
+            ("start", nanos_param(start)),
+            ("end", nanos_param(end_ns)),
+            ("format", "categorized".to_owned()),
+        ];
+        let response = self.source.client.download("loki/api/v1/export", params).await?;
+        Ok(Export { response, end_ns, received: BytesMut::new(), ahead: None })
+    }
+}
+
+impl Export {
+    async fn record(&mut self) -> anyhow::Result<Bytes> {
+        const INCOMPLETE: &str = "the export is incomplete";
+        if let Some(record) = self.ahead.take() {
+            return Ok(record);
+        }
+        let mut searched = 0;
+        loop {
+            if let Some(at) = self.received[searched..].iter().position(|byte| *byte == b'\n') {
+                return Ok(self.received.split_to(searched + at + 1).freeze());
+            }
+            searched = self.received.len();
+            self.received.extend_from_slice(&self.response.chunk().await.context(INCOMPLETE)?.context(INCOMPLETE)?);
         }
     }
 }
 
+/// Returns whether a query may succeed with a shorter range.
+pub(super) fn exceeds_limit(error: &anyhow::Error) -> bool {
+    use ErrorCode::{LengthLimit, QueryLimit, Timeout};
+    error.downcast_ref::<ServerError>().is_some_and(|error| matches!(error.code, LengthLimit | QueryLimit | Timeout))
+}
+
 /// Returns the tenant's `demote_labels.metadata`. As labels, each of their values would be a stream in the target.
-async fn metadata_names(client: &Client) -> anyhow::Result<Vec<String>> {
+pub(super) async fn metadata_names(client: &Client) -> anyhow::Result<Vec<String>> {
     let limits = match client.get_bytes("config/tenant/v1/limits", Vec::new()).await {
-        // Releases without the route do not have the setting either.
+        // A proxy may pass only the paths of Loki's API.
         Err(error) if error.downcast_ref::<ServerError>().is_some_and(|it| it.status == StatusCode::NOT_FOUND) => {
             return Ok(Vec::new());
         }
@@ -166,36 +227,6 @@ async fn metadata_names(client: &Client) -> anyhow::Result<Vec<String>> {
     let limits: serde_json::Value = yaml_serde::from_slice(&limits).context("the answer is not a list of limits")?;
     let names = limits["demote_labels"]["metadata"].as_array().into_iter().flatten();
     Ok(names.filter_map(|name| name.as_str().map(str::to_owned)).collect())
-}
-
-fn parse(body: &[u8], start_ns: i64, until_ns: i64, metadata_names: &[String]) -> anyhow::Result<Page> {
-    let Envelope { data: Data { result, cursor }, warnings } =
-        serde_json::from_slice(body).context("the answer is not a page of lines")?;
-    let has_replacements = has_escaped_replacement(body);
-    let (mut streams, mut changed, mut newest) = (BTreeMap::<_, Vec<_>>::new(), Vec::new(), start_ns);
-    for Stream { mut stream, values } in result {
-        // A stream needs a label.
-        let may_move = stream.keys().any(|name| !metadata_names.contains(name));
-        let moved: Vec<_> =
-            metadata_names.iter().filter(|_| may_move).filter_map(|name| stream.remove_entry(name)).collect();
-        let labels = Labels::from_pairs(stream).to_string();
-        let lines = streams.entry(labels.clone()).or_default();
-        for Entry(timestamp, text, Categories { structured_metadata: mut metadata }) in values {
-            metadata.extend(moved.iter().cloned());
-            let timestamp = timestamp.parse().with_context(|| format!("{timestamp:?} is no timestamp"))?;
-            if has_replacements && metadata.values().chain([&text]).any(|text| text.contains('\u{fffd}')) {
-                changed.push((labels.clone(), timestamp));
-            }
-            newest = newest.max(timestamp);
-            lines.push(Line { timestamp, text, metadata });
-        }
-        lines.sort_by_key(|line| line.timestamp);
-    }
-    let (reached_ns, next) = match cursor {
-        Some(cursor) => (newest, Position { start_ns, within: Some((until_ns, cursor)) }),
-        None => (until_ns, Position::at(until_ns)),
-    };
-    Ok(Page { streams, changed, warnings, reached_ns, next })
 }
 
 /// The server writes the escape `\ufffd` only in place of invalid bytes. A U+FFFD that was pushed is written as it is.

@@ -5,8 +5,12 @@ use std::{fs, io, io::Write, path::Path};
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
 
-use super::source::Position;
-use crate::{error::Usage, table::counted, time::Range};
+use super::check::Tally;
+use crate::{
+    error::Usage,
+    table::{self, counted},
+    time::Range,
+};
 
 /// The progress of a copy.
 #[derive(Default, Serialize, Deserialize)]
@@ -15,13 +19,15 @@ pub(super) struct State {
     job: String,
     /// The end of the range. It is fixed at the first start, because `now` moves.
     pub(super) end_ns: i64,
-    /// The target has answered the pushes of all lines before this position.
-    pub(super) position: Position,
-    /// The time of that position, for the progress.
+    /// The target has answered the pushes of all lines before this time. Stored order changes with every merge.
     pub(super) reached_ns: i64,
+    /// All lines before that time, for the count at the end.
+    pub(super) tallies: Vec<Tally>,
+    /// The lines of the pushes that the target has accepted, and their size.
     pub(super) lines: u64,
     pub(super) bytes: u64,
-    pub(super) refused_pushes: u64,
+    /// The lines of the other pushes. It may have stored some of them.
+    pub(super) refused_lines: u64,
     pub(super) changed_lines: u64,
     /// Whether the source has warned that it may lack lines.
     pub(super) has_gaps: bool,
@@ -29,7 +35,7 @@ pub(super) struct State {
 
 impl State {
     pub(super) fn new(job: String, range: Range) -> Self {
-        Self { job, end_ns: range.end, position: Position::at(range.start), reached_ns: range.start, ..Self::default() }
+        Self { job, end_ns: range.end, reached_ns: range.start, ..Self::default() }
     }
 
     /// Returns the state in `path`, if there is one.
@@ -42,8 +48,9 @@ impl State {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             read => read.with_context(|| format!("cannot read {name}"))?,
         };
-        let state: Self =
-            serde_json::from_slice(&text).with_context(|| format!("{name} is not the state of a copy"))?;
+        let state: Self = serde_json::from_slice(&text).with_context(|| {
+            format!("{name} is not the state of a copy by this version; remove it, or choose another --state")
+        })?;
         let other =
             format!("{name} belongs to an unfinished copy with other options; remove it, or choose another --state");
         ensure!(state.job == job, Usage(other));
@@ -67,12 +74,17 @@ impl State {
         fs::remove_file(path).with_context(|| format!("cannot remove {}", path.display()))
     }
 
-    /// Describes the ways in which the copy may differ from the source.
+    pub(super) fn summary(&self) -> String {
+        let sent = format!("sent {} ({})", counted(self.lines, "line"), table::bytes(self.bytes));
+        match self.refused_lines {
+            0 => sent,
+            lines => format!("{sent}; the target refused some or all of {}", counted(lines, "other line")),
+        }
+    }
+
+    /// Describes the ways in which the lines that were read may differ from the source.
     pub(super) fn faults(&self) -> Vec<String> {
         let mut faults = Vec::new();
-        if self.refused_pushes > 0 {
-            faults.push(format!("the target refused lines of {}", counted(self.refused_pushes, "request")));
-        }
         if self.changed_lines > 0 {
             faults.push(format!("invalid UTF-8 was replaced in {}", counted(self.changed_lines, "line")));
         }
