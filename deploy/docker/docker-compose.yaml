@@ -92,6 +92,8 @@ services:
       GF_AUTH_DISABLE_LOGIN_FORM: "true"
       GF_ANALYTICS_REPORTING_ENABLED: "false"
       GF_ANALYTICS_CHECK_FOR_UPDATES: "false"
+      # Otherwise Grafana replaces its Loki plugin at each start.
+      GF_PLUGINS_PREINSTALL_AUTO_UPDATE: "false"
     ports: ["127.0.0.1:3000:3000"]
     volumes:
       - ./grafana/datasources.yaml:/etc/grafana/provisioning/datasources/skald.yaml:ro

@@ -2,6 +2,7 @@
 auth_enabled: false
 
 server:
+  allowed_hosts: [localhost] # against DNS rebinding; add the name of a proxy
   http_listen_port: 3100
   grpc_listen_port: 9095
 

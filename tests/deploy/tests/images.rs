@@ -208,7 +208,11 @@ fn the_image_listens_on_all_addresses_and_is_published_on_loopback() -> Result<(
     }
     let guide = read("docs/docker-compose.md")?;
     let run = guide.lines().find(|line| line.starts_with("docker run ")).context("no docker run")?;
-    ensure!(run.contains(" -p 127.0.0.1:3100:3100 "), "{run}");
+    ensure!(run.contains(" -p 127.0.0.1:3100:3100 ") && run.contains(" -server.allowed_hosts=localhost"), "{run}");
+    // In a container, the server cannot see that only loopback reaches it.
+    for name in ["skald.yaml", "cluster/skald.yaml"] {
+        ensure!(yaml(name)?["server"]["allowed_hosts"][0] == "localhost", "{name} is open to DNS rebinding");
+    }
     Ok(())
 }
 

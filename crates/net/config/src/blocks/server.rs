@@ -68,8 +68,8 @@ pub struct ServerConfig {
     /// on all interfaces, including IPv6 if the cluster uses it. A server without a configuration file, users or peers
     /// then listens on `127.0.0.1`, unless `SKALD_ALL_ADDRESSES=true` is in its environment, as in the image.
     pub http_listen_address: String,
-    /// Default none. A port on loopback without users or TLS [answers only to local names](users.md#browsers) and to
-    /// these, such as the `logs.example.com` of a proxy. Pushes of agents and `/ready` may have any name.
+    /// Default none. If set, the server [answers only to local names](users.md#browsers) and to these, such as the
+    /// `logs.example.com` of a proxy. A port on loopback without users or TLS always does. Pushes of agents and `/ready` may have any name.
     pub allowed_hosts: Vec<String>,
     /// Default `3100`. This port serves pushes, queries and status pages. `0` picks a free port.
     pub http_listen_port: u16,

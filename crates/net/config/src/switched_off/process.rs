@@ -15,10 +15,6 @@ pub(super) fn check(found: &mut Found<'_>, config: &Config) {
             WITHOUT_TENANTS
         );
     }
-    if !config.checks_host_on_http_port() && !config.checks_host_on_admin_port() {
-        let reason = "with users, TLS or another address than loopback: the server answers to every name";
-        off!(found, "server.", &config.server, [allowed_hosts], reason);
-    }
     if !config.compactor.retention_enabled {
         off!(
             found,

@@ -11,7 +11,6 @@ retention_disk_percent compactor: {retention_disk_percent: 80, retention_enabled
 cancel_period compactor: {delete_request_cancel_period: 1h, retention_enabled: <false|true>}
 wildcard_enabled {auth_enabled: <false|true>, querier: {multi_tenant_wildcard_enabled: true}}
 queries_enabled {auth_enabled: <false|true>, querier: {multi_tenant_queries_enabled: true}}
-allowed_hosts server: {allowed_hosts: [a.example], http_listen_address: '<|127.0.0.1>'}
 interface_names common: {instance_interface_names: [a], instance_addr: '<127.0.0.1|>'}
 keys_file memberlist: {keys_file: /k, join_members: [<|a>]}
 [0].idle_timeout syslog: {listeners: [{listen_address: '127.0.0.1:1', tenant: a, idle_timeout: 1s, listen_protocol: <udp|tcp>}]}

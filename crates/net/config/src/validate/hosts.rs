@@ -7,7 +7,7 @@ use crate::Config;
 impl Config {
     /// Whether the HTTP port answers only to local names and `server.allowed_hosts`.
     pub fn checks_host_on_http_port(&self) -> bool {
-        self.relies_on_loopback(&self.server.http_listen_address)
+        self.checks_host_on(&self.server.http_listen_address)
     }
 
     /// The same for the admin port. False if there is none.
@@ -15,14 +15,15 @@ impl Config {
         match self.server.admin_listen_address.as_str() {
             _ if self.server.admin_listen_port == 0 => false,
             "" => self.checks_host_on_http_port(),
-            address => self.relies_on_loopback(address),
+            address => self.checks_host_on(address),
         }
     }
 
     /// A page that has pointed its name at this machine has neither a login nor a certificate for that name. On other
-    /// addresses than loopback, the server cannot know its names.
-    fn relies_on_loopback(&self, address: &str) -> bool {
-        is_loopback(address) && !self.auth.has_users() && !self.server.http_tls_config.has_cert()
+    /// addresses than loopback, the server knows its names only if they are listed.
+    fn checks_host_on(&self, address: &str) -> bool {
+        let is_unguarded = !self.auth.has_users() && !self.server.http_tls_config.has_cert();
+        !self.server.allowed_hosts.is_empty() || is_unguarded && is_loopback(address)
     }
 
     pub(super) fn validate_hosts(&self, check: &mut impl FnMut(bool, &str)) {
@@ -49,7 +50,7 @@ mod tests {
     use crate::load_tests::load;
 
     #[test]
-    fn the_host_is_checked_on_loopback_without_users_or_tls() {
+    fn the_host_is_checked_on_loopback_without_users_or_tls_and_wherever_names_are_listed() {
         let admin = |address| format!("-server.admin_listen_port=1 -server.admin_listen_address={address}");
         for (flags, expect) in [
             ("", (true, false)),
@@ -57,6 +58,7 @@ mod tests {
             ("-server.http_listen_address=[::1] -server.admin_listen_port=1", (true, true)),
             ("-server.http_listen_address=0.0.0.0 -server.admin_listen_port=1", (false, false)),
             ("-server.http_listen_address=127.0.0.1 -auth.users_file=/u", (false, false)),
+            ("-server.http_listen_address=0.0.0.0 -server.allowed_hosts=localhost", (true, false)),
             ("-server.http_tls_config.cert=c -server.http_tls_config.key=k", (false, false)),
             (&admin("0.0.0.0"), (true, false)),
             (&format!("-config.file=c.yaml {}", admin("127.0.0.1")), (false, true)),

@@ -67,7 +67,7 @@ pub(super) async fn http(State(sites): State<Arc<OtherSites>>, request: Request,
         let route = path.strip_prefix(&sites.config.server.http_path_prefix).unwrap_or(path);
         if let Some(host) = sites.rebound_host(&browser, route, request.extensions().get::<OnAdminPort>().is_some()) {
             let text = format!(
-                "this server has no users, so it answers only to local names; if {host:?} is its name, add that to \
+                "this server answers only to local and listed names; if {host:?} is its name, add that to \
                  server.allowed_hosts"
             );
             return ApiError::push(StatusCode::FORBIDDEN, text).into_response();
