@@ -197,7 +197,7 @@ async fn on_loopback_only_agents_and_probes_may_use_any_host() {
         config.auth_enabled = false;
         config.server.allowed_hosts = vec!["logs.test".to_owned()];
     };
-    let refused = "403 this server has no users, so it answers only to local names; if \"other.test\" is its name";
+    let refused = "403 this server answers only to local and listed names; if \"other.test\" is its name";
     let cases = [
         ("GET /loki/api/v1/query host=localhost:3100", "200 "),
         ("GET /loki/api/v1/query host=logs.test:3100", "200 "),
