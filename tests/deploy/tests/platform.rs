@@ -112,8 +112,10 @@ fn variables_and_volumes_are_joined_with_the_defaults() -> Result<()> {
             ("extraVolumeMounts", "/spec/containers/0/volumeMounts"),
         ] {
             let mut expected = defaults[list].as_array().context(list)?.clone();
-            let replaced = expected.remove(1);
-            expected.extend_from_slice(own[list].as_array().context(list)?);
+            let (first, rest) = own[list].as_array().and_then(|own| own.split_first()).context(list)?;
+            // A later variable may refer to it.
+            let replaced = std::mem::replace(&mut expected[1], first.clone());
+            expected.extend_from_slice(rest);
             let found = pod.list(pointer);
             ensure!(found.ends_with(&expected) && !found.contains(&replaced), "{key}: {list} are {found:?}");
         }

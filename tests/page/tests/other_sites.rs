@@ -3,7 +3,12 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, ensure};
-use axum::{Router, response::Html};
+use axum::{
+    Router,
+    extract::RawQuery,
+    response::{Html, Redirect},
+    routing::get,
+};
 use serde_json::{Value, json};
 use skald_access::{ACTING_ON_GET, Requirement, Right, TokenHash};
 use skald_page_tests::{Browser, Skald, client, now};
@@ -90,7 +95,9 @@ impl Scene {
 
         let listener = TcpListener::bind((own_address(), 0)).await?;
         let other_site = format!("http://{}/", listener.local_addr()?);
-        let page = Router::new().fallback(async || Html("<!doctype html><a>a link</a>"));
+        let redirect = async |RawQuery(to): RawQuery| Redirect::temporary(&to.unwrap_or_default());
+        let page =
+            Router::new().route("/redirect", get(redirect)).fallback(async || Html("<!doctype html><a>a link</a>"));
         tokio::spawn(axum::serve(listener, page).into_future());
         let names = format!("--host-resolver-rules=MAP *.test {}", server.address());
         let browser = Browser::start_with(1280, 900, &[&names, "--no-proxy-server"]).await?;
@@ -212,6 +219,11 @@ impl Scene {
                 .await?;
             self.browser.click("a", "a link").await?;
             self.browser.shows("body", expect).await?;
+        }
+        // After a redirect, the request still looks like an address that the user has typed.
+        for path in ACTING_ON_GET {
+            self.browser.open(&format!("{}redirect?{skald}{path}", self.other_site)).await?;
+            self.browser.shows("body", "another site may have caused").await?;
         }
         Ok(())
     }

@@ -6,8 +6,8 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 /// Routes where a `GET` has side effects, as in Loki. An image tag on another site can trigger them.
 pub const ACTING_ON_GET: [&str; 2] = ["/flush", "/ingester/shutdown"];
 
-/// Domains in which nobody can register a name.
-const LOCAL_DOMAINS: [&str; 2] = ["localhost", "internal"];
+/// Domains in which nobody can register a name. The chart's processes call each other under `svc`.
+const LOCAL_DOMAINS: [&str; 3] = ["localhost", "internal", "svc"];
 
 /// What a request tells about its origin. Missing headers are empty.
 #[derive(Clone, Copy, Debug, Default)]
@@ -18,8 +18,6 @@ pub struct Browser<'a> {
     pub fetch_site: &'a str,
     /// `Sec-Fetch-Dest`, which tells a link from an image, a frame or a script's request.
     pub fetch_dest: &'a str,
-    /// `Sec-Purpose`, which comes with a prefetch.
-    pub purpose: &'a str,
     /// `Origin`, which comes with posts, websockets and requests of scripts.
     pub origin: &'a str,
     /// `Host`, or the authority of HTTP/2.
@@ -42,8 +40,8 @@ impl Browser<'_> {
         let acts_on_get = self.is_plain_get && ACTING_ON_GET.contains(&route);
         match self.fetch_site {
             "same-origin" => false,
-            // A prefetch can look like an address that the user has typed.
-            "none" => acts_on_get && !self.purpose.is_empty(),
+            // Another site's redirect or prefetch looks like an address that the user has typed.
+            "none" => acts_on_get,
             "" if self.origin.is_empty() => acts_on_get && self.is_browser(),
             "" => !self.has_own_origin(),
             _ => true,
@@ -96,7 +94,8 @@ mod tests {
         for (fetch_site, origin, forwarded_host, user_agent, route, expect) in [
             ("", "", "", "curl/8", "/flush", false),
             ("same-origin", "https://proxy", "", "Mozilla/5.0", "/ring", false),
-            ("none", "", "", "Mozilla/5.0", "/flush", false),
+            ("none", "", "", "Mozilla/5.0", "/flush", true),
+            ("none", "", "", "Mozilla/5.0", "/status", false),
             ("same-site", "", "", "Mozilla/5.0", "/ring", true),
             ("cross-site", "http://logs:3100", "", "Mozilla/5.0", "/ring", true),
             ("", "http://logs:3100", "", "Mozilla/5.0", "/ring", false),
@@ -113,8 +112,6 @@ mod tests {
             let browser = Browser { fetch_site, origin, forwarded_host, user_agent, ..get };
             assert_eq!(browser.is_cross_site(route), expect, "{browser:?} {route}");
         }
-        let prefetch = Browser { is_plain_get: true, fetch_site: "none", purpose: "prefetch", ..Browser::default() };
-        assert!(prefetch.is_cross_site("/ingester/shutdown") && !prefetch.is_cross_site("/status"));
         let script = Browser { user_agent: "Mozilla/5.0 PowerShell/7", ..Browser::default() };
         assert!(!script.is_cross_site("/flush"), "a browser's POST has an origin");
     }
@@ -132,6 +129,7 @@ mod tests {
             ("skald", None),
             ("logs.LOCALHOST:80", None),
             ("host.docker.internal:3100", None),
+            ("skald-query-frontend.logs.svc:3100", None),
             ("Logs.example.com:8443", None),
             ("logs.example.com.", None),
             ("example.com:3100", Some("example.com")),

@@ -110,7 +110,9 @@ fn expand(
     let mut missing = Vec::new();
     for index in 0..variables.len() {
         let Variable { span, name, value, fallback } = variables[index].clone();
-        if value.is_some() || matches!(fallback, Fallback::Default(_) | Fallback::Assign("")) {
+        // YAML reads blanks as no value.
+        let is_blank = matches!(fallback, Fallback::Nothing) && value.as_ref().is_some_and(|it| it.trim().is_empty());
+        if value.is_some() && !is_blank || matches!(fallback, Fallback::Default(_) | Fallback::Assign("")) {
             continue;
         }
         let settings = settings_of(text, &variables, index);

@@ -87,12 +87,13 @@ fn collect_marked(value: &Value, path: &[String], found: &mut Vec<Vec<String>>) 
 mod tests {
     use crate::{Config, Problem, Program};
 
-    /// Loads `text`, in which only `$SET` has a value and `$EMPTY` is empty. Returns the errors and the warnings about
+    /// Loads `text`, in which only `$SET` has a value. `$EMPTY` and `$BLANK` are set. Returns the errors and the warnings about
     /// variables.
     fn findings(program: Program, text: &str) -> (Vec<String>, Vec<String>) {
         let lookup = |name: &str| match name {
             "SET" => Some("it's".to_owned()),
             "EMPTY" => Some(String::new()),
+            "BLANK" => Some(" ".to_owned()),
             _ => None,
         };
         let flags = ["-config.file=c.yaml", "-config.expand-env"].map(str::to_owned);
@@ -140,6 +141,12 @@ mod tests {
                 assert_eq!(findings(Program::Tool, &text), (Vec::new(), errors), "{text}");
             }
         }
+    }
+
+    #[test]
+    fn blanks_are_no_value() {
+        let (errors, _) = findings(Program::Server, "auth:\n  users_file: ${BLANK}");
+        assert!(matches!(&errors[..], [error] if error.contains("${BLANK} has no value")), "{errors:?}");
     }
 
     #[test]

@@ -30,7 +30,7 @@ pub(crate) enum Denial {
     #[error(transparent)]
     Jwt(JwtError),
     #[error(
-        "a browser's request that another site may have caused is refused; open the address itself, or use curl. \
+        "a browser's request that another site may have caused is refused; use curl, or open a page that changes nothing by its address. \
          A proxy must forward Host with its port, or set X-Forwarded-Host"
     )]
     CrossSite,

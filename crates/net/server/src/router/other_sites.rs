@@ -104,7 +104,6 @@ fn browser(request: &Request) -> Browser<'_> {
             && !headers.contains_key(header::SEC_WEBSOCKET_KEY),
         fetch_site: text("sec-fetch-site"),
         fetch_dest: text("sec-fetch-dest"),
-        purpose: text("sec-purpose"),
         origin: text("origin"),
         host: request.uri().authority().map_or_else(|| text("host"), Authority::as_str),
         forwarded_host: text("x-forwarded-host"),
