@@ -7,7 +7,7 @@
 //!
 //! Modules, from the bottom up:
 //!
-//! - `time`: the trusted time. `disk`, `overlaps`: how full a disk may get, and which runs may be copies.
+//! - `time`: the trusted time. `disk`, `other_files`, `overlaps`: how full a disk may get, what else fills it, and which runs may be copies.
 //! - `periods`, `rules`, `sizes`, `indexes`: retention and delete requests, and batched reads of section indexes.
 //! - `state`: a compactor's view of the catalog, with refresh and commit. Independent of the jobs.
 //! - `inspect`: finds the unreadable rows of an object.
@@ -45,6 +45,7 @@ mod metrics;
 mod neighbours;
 mod notify;
 mod observation;
+mod other_files;
 mod overlaps;
 mod periods;
 mod queues;

@@ -110,7 +110,7 @@ impl CompactorMetrics {
             disk_size: registry.metric("skald_compactor_store_disk_size_bytes", "Size of a filesystem store's disk"),
             disk_limit_suspended: registry.metric(
                 "skald_compactor_store_disk_limit_suspended",
-                "1 while other files alone reach retention_disk_percent, which then removes no lines",
+                "1 while other files have filled the disk to retention_disk_percent, which then removes no lines",
             ),
             losses: registry.metric("skald_compactor_losses", losses),
         }

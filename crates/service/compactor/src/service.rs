@@ -104,6 +104,8 @@ impl Compactor {
             limits: limits.clone(),
             periods: periods.clone(),
             measure_disk: parts.measure_disk,
+            other_files: Arc::default(),
+            started: tokio::time::Instant::now(),
             disk_policy: DiskPolicy { limit: disk_percent, refusal: parts.config.refusal_percent },
             merge: parts.config.merge.clone(),
         };

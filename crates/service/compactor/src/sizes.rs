@@ -6,13 +6,16 @@ use std::{
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use skald_catalog::{Catalog, Content, Cutoffs, Entry, MergePolicy, kept_after, keys, raise_cutoffs};
 use skald_model::{TenantId, Timestamp};
 use skald_runtime::blocking;
+use tokio::time::Instant;
 
 use crate::{
     disk::{DiskPolicy, DiskSpace},
     error::CompactError,
+    other_files::OtherFiles,
     overlaps::{Overlap, find_overlaps, stored_bytes},
     periods::Periods,
     rules::{Fate, LimitsOf, fate},
@@ -26,7 +29,7 @@ pub(crate) const DISK_SPARES: Duration = Duration::from_secs(3600);
 const DISK_WARNING_PERCENT: u64 = 80;
 
 /// The warning while [`Sizes::is_full_of_other_files`].
-pub(crate) const LIMIT_SUSPENDED: &str = "other files alone reach compactor.retention_disk_percent, so it removes no \
+pub(crate) const LIMIT_SUSPENDED: &str = "other files have filled the disk to compactor.retention_disk_percent, so it removes no \
                                           lines, and pushes fail once the disk is full; remove other files or enlarge the disk";
 
 /// Runs that may be copies are merged ahead of their time once they fill one part in this many of a tenant's size.
@@ -41,6 +44,9 @@ pub(crate) struct Sizes {
     pub(crate) limits: LimitsOf,
     pub(crate) periods: Periods,
     pub(crate) measure_disk: Option<MeasureDisk>,
+    pub(crate) other_files: Arc<Mutex<OtherFiles>>,
+    /// The origin of the times in `other_files`.
+    pub(crate) started: Instant,
     pub(crate) disk_policy: DiskPolicy,
     pub(crate) merge: MergePolicy,
 }
@@ -169,14 +175,14 @@ impl Sizes {
         cutoffs
     }
 
-    /// Whether other files alone reach the target of the disk. Removing all rows would not bring it below then, and the
-    /// files may be gone in a moment, so no unexpired row is given up.
+    /// Whether other files reach the target of the disk alone, or have just grown until it is reached. They may be gone in a
+    /// moment, so no unexpired row is given up.
     pub(crate) async fn is_full_of_other_files(&self, catalog: &Catalog) -> Result<bool, CompactError> {
         let is_full = self.disk().await.is_some_and(|disk| disk.used_bytes >= self.disk_policy.target_bytes(disk));
         Ok(is_full && self.room_on_disk(catalog).await? == Some(0))
     }
 
-    /// The room to which the sections are cut. `None` without a limit, and while other files alone reach it.
+    /// The room to which the sections are cut. `None` without a limit, and while other files suspend it.
     async fn room_under_limit(&self, catalog: &Catalog) -> Result<Option<u64>, CompactError> {
         if self.disk_policy.limit == 0 {
             return Ok(None);
@@ -185,7 +191,7 @@ impl Sizes {
     }
 
     /// The bytes that the target leaves for sections, beside other files. Replaced objects stay for the grace period, and
-    /// count as free: otherwise every round until then would cut again.
+    /// count as free: otherwise every round until then would cut again. It is 0 while other files have grown suddenly.
     async fn room_on_disk(&self, catalog: &Catalog) -> Result<Option<u64>, CompactError> {
         let Some(before) = self.disk().await else { return Ok(None) };
         let mut objects = 0;
@@ -195,6 +201,9 @@ impl Sizes {
         // Objects that come or go during the listing must not pass for other files.
         let Some(after) = self.disk().await else { return Ok(None) };
         let others = before.used_bytes.min(after.used_bytes).saturating_sub(objects);
+        if self.other_files.lock().have_grown(others, after, self.started.elapsed()) {
+            return Ok(Some(0));
+        }
         Ok(Some(self.disk_policy.target_bytes(after).saturating_sub(others)))
     }
 }

@@ -240,7 +240,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'Other files alone fill the disk of the store at {{ $labels.instance }} to its limit'
+          summary: 'Other files fill the disk of the store at {{ $labels.instance }} to its limit'
           description: 'compactor.retention_disk_percent removes no lines meanwhile, so pushes fail once the disk is full. Remove other files, or enlarge the disk.'
           runbook: docs/runbooks.md#skaldstorediskfullofotherfiles
       - alert: SkaldCatalogOutgrowsMemory

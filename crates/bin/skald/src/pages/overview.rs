@@ -62,7 +62,7 @@ fn retention(config: &Config, metrics: &str) -> String {
     if let percent @ 1.. = config.compactor.retention_disk_percent {
         text += &format!(" The oldest go early when the disk is {percent} % full.");
         if metrics.lines().any(|line| line == "skald_compactor_store_disk_limit_suspended 1") {
-            text += " That is suspended, because other files alone reach this limit. Pushes fail once the disk is full: \
+            text += " That is suspended, because other files have filled it. Pushes fail once the disk is full: \
                      remove other files, or enlarge the disk.";
         }
     }
@@ -102,7 +102,7 @@ mod tests {
         config.compactor.retention_disk_percent = 80;
         for value in [0, 1] {
             let text = retention(&config, &format!("up 1\nskald_compactor_store_disk_limit_suspended {value}\n"));
-            assert_eq!(text.contains("other files alone"), value == 1, "{text}");
+            assert_eq!(text.contains("other files have filled"), value == 1, "{text}");
         }
     }
 }

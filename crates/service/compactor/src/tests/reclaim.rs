@@ -208,6 +208,22 @@ async fn no_unexpired_row_goes_while_other_files_alone_reach_the_limit() {
 }
 
 #[tokio::test]
+async fn a_file_that_grows_displaces_no_row() {
+    let disk = Mounted::new((1..=DAYS).rev(), 40, 80).await;
+    disk.site.settle().await;
+    let mut registry = Registry::default();
+    let compactor = disk.site.cluster.start("c", true, &mut registry);
+    for percent in (0..=55).step_by(5).chain([0]) {
+        disk.others.store(disk.size_bytes * percent / 100, Relaxed);
+        compactor.run_now().await.unwrap();
+        if !(79..=80).contains(&disk.percent()) {
+            assert_eq!(metric(&registry, "store_disk_limit_suspended") == 1, disk.percent() > 80, "{percent}");
+        }
+    }
+    assert_eq!(disk.days_kept().await, DAYS);
+}
+
+#[tokio::test]
 async fn an_object_without_room_for_its_fold_stays_if_other_files_fill_the_disk() {
     let disk = Mounted::new((1..=DAYS).rev(), 5, 80).await;
     disk.fill_up();

@@ -33,7 +33,7 @@ impl Hidden<'_> {
 }
 
 /// Lets the other steps remove as many hidden rows as `disk` needs to take pushes. Returns false if it needs none,
-/// there are no more, or other files alone fill it.
+/// there are no more, or other files fill it.
 pub(super) async fn give_up_oldest(context: &mut Context, disk: DiskSpace) -> Result<bool, CompactError> {
     let mark = DiskPolicy { limit: 0, ..context.disk_policy() }.target_bytes(disk);
     if disk.used_bytes <= mark
