@@ -148,6 +148,33 @@ async fn a_copy_ends_with_0_only_if_the_target_has_every_line() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_equal_line_of_another_pod_does_not_pass_for_a_copy() -> Result<()> {
+    let dropping = json!({"ingestion_rules": [{"name": "b", "action": "drop", "selector": "{} | pod=`b`"}]});
+    let overrides = json!({"overrides": {"source": {"demote_labels": {"metadata": ["pod"]}}, "target": dropping}});
+    let config = json!({"auth_enabled": true, "runtime_config": {"file": "overrides.yaml"}});
+    let server = Server::start(config, &[("overrides.yaml", overrides)]).await?;
+    let at = (now() - HOUR).to_string();
+    let values = ["a", "b"].map(|pod| json!([at, "GET /healthz", {"pod": pod}]));
+    let push = skald_testkit::http_client().build()?.post(format!("{}/loki/api/v1/push", server.url)).timeout(TIMEOUT);
+    let push = push.header("x-scope-orgid", "source").header("content-type", "application/json");
+    let body = json!({"streams": [{"stream": {"app": "shop"}, "values": values}]});
+    push.body(body.to_string()).send().await?.error_for_status()?;
+    for (number, (query, code, message)) in [
+        ("{app=`shop`,pod=`a`}", 0, "counted 1 line"),
+        ("{app=`shop`}|pod=`a`", 0, "counted 1 line"),
+        ("{app=`shop`,pod=`b`}", 1, "lacks 1 of 1"),
+        ("{app=`shop`}|pod=`b`", 1, "lacks 1 of 1"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let copy = format!("copy {query} --since 2h --org-id source --target-org-id target --state {number}.json");
+        server.expect(&copy, code, message).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn exports_and_copies_read_each_stored_byte_at_most_three_times() -> Result<()> {
     const LINES: usize = 24_000;
     const PODS: usize = 300;

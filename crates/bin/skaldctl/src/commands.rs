@@ -74,7 +74,7 @@ async fn dispatch(cli: Cli, session: Session) -> anyhow::Result<()> {
         Command::Stats(args) => stats::run(&session, &args).await,
         Command::Volume(args) => volume::run(&session, &args).await,
         Command::VolumeRange(args) => volume::run_range(&session, args).await,
-        Command::Delete(command) => delete::run(&session, &command).await,
+        Command::Delete(command) => delete::run(&session, &cli.global.server, &command).await,
         Command::Compare(args) => compare::run(&session, &cli.global.server, &args).await,
         Command::Copy(args) => copy::run(&session, &cli.global.server, &args).await,
         Command::DetectedFields(args) => detected_fields::run(&session, &args).await,

@@ -10,9 +10,14 @@ mod identity;
 mod source;
 mod state;
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context, anyhow, bail, ensure};
-use skald_logql::{LogExpr, syntax::ast::Stage};
-use skald_model::DETECTED_LEVEL;
+use skald_logql::{
+    LogExpr, Matcher,
+    syntax::ast::{LabelFilter, Stage},
+};
+use skald_model::{DETECTED_LEVEL, SERVICE_NAME_LABEL};
 
 use self::{
     batches::Batch,
@@ -80,9 +85,10 @@ pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &CopyArgs)
 
     let metadata_names = &source::metadata_names(&source_client).await.context("the source")?;
     let source = Source { client: &source_client, query: &args.query, metadata_names, retries: source_args.retries };
+    let unselected = unselected_names(&expr, metadata_names);
     let selector = target_selector(expr, metadata_names);
     let streams = Source { client: &target_client, query: &selector, retries: target_args.retries, ..source };
-    let target = Target { streams, has_exports: other.is_some() };
+    let target = Target { streams, unselected, has_exports: other.is_some() };
     let copy = Copy { session, args, target, progress: Progress::new(session.notes, false) };
     let copied = copy.pages(source.read(Range { start: state.reached_ns, end: state.end_ns }), &mut state).await;
     copy.progress.finish();
@@ -150,6 +156,21 @@ fn target_selector(mut expr: LogExpr, metadata_names: &[String]) -> String {
     expr.matchers.retain(|it| it.name() != DETECTED_LEVEL && metadata_names.iter().all(|name| name != it.name()));
     let selector = expr.to_string();
     if skald_logql::parse_log_selector(&selector).is_ok() { selector } else { ANY_STREAM.to_owned() }
+}
+
+/// Returns the labels and metadata that `expr` tests and its [`target_selector`] does not. The target sets the level and the
+/// service itself if a line lacks them.
+fn unselected_names(expr: &LogExpr, metadata_names: &[String]) -> BTreeSet<String> {
+    let filters =
+        expr.stages.iter().filter_map(|stage| if let Stage::LabelFilter(it) = stage { Some(it) } else { None });
+    // Without the matchers on metadata, the selector may have to take all streams.
+    let has_metadata = expr
+        .matchers
+        .iter()
+        .any(|it| it.name() == DETECTED_LEVEL || metadata_names.iter().any(|name| name == it.name()));
+    let of_matchers = expr.matchers.iter().filter(|_| has_metadata).map(Matcher::name);
+    let names = of_matchers.chain(filters.flat_map(LabelFilter::names));
+    names.filter(|name| ![DETECTED_LEVEL, SERVICE_NAME_LABEL].contains(name)).map(str::to_owned).collect()
 }
 
 struct Copy<'a> {

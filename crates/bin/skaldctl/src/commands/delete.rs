@@ -10,7 +10,7 @@ use reqwest::Method;
 use serde_json::Value;
 
 use crate::{
-    cli::DeleteCommand,
+    cli::{DeleteCommand, ServerArgs},
     error::mark_closed_output,
     session::Session,
     terminal,
@@ -23,9 +23,9 @@ const PATH: &str = "loki/api/v1/delete";
 ///
 /// # Errors
 /// If a request fails, or writing to stdout fails.
-pub(crate) async fn run(session: &Session, command: &DeleteCommand) -> anyhow::Result<()> {
+pub(crate) async fn run(session: &Session, server: &ServerArgs, command: &DeleteCommand) -> anyhow::Result<()> {
     match command {
-        DeleteCommand::Create(args) => create::create(session, args).await,
+        DeleteCommand::Create(args) => create::create(session, server, args).await,
         DeleteCommand::List => list(session).await,
         DeleteCommand::Cancel { request_id, force } => {
             let mut params = vec![("request_id", request_id.clone())];

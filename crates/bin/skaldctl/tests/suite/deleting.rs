@@ -45,7 +45,9 @@ async fn no_failure_of_the_count_prevents_a_request_or_passes_for_zero() {
 
 #[tokio::test]
 async fn a_failed_dry_run_or_a_missing_range_sends_no_request() {
-    let cases: [(&[&str], i32, &str); 5] = [
+    let cases: [(&[&str], i32, &str); 7] = [
+        (&["{a=`b`}", "--since=1h", "--dry-run", "--org-id=a|b"], 1, "has one tenant"),
+        (&["{a=`b`}", "--since=1h", "--dry-run", "--org-id=*"], 1, "has one tenant"),
         (&["{a=`b`}"], 2, "--since"),
         (&["{a=`b`}", "--since=1h", "--dry-run"], 1, "lacks the right"),
         (&["{a=`b`} | search `x`", "--since=1h", "--dry-run"], 1, "cannot have a search stage"),

@@ -69,7 +69,7 @@ fn read_search(session: &Session, tenant: &TenantId) -> anyhow::Result<Search> {
     io::stdin().take(INPUT_BYTES_MAX).read_to_string(&mut query).context("cannot read the query from stdin")?;
     let refuse = |problem: &str| anyhow!(Usage(format!("the query on stdin {problem}")));
     if query.trim().is_empty() {
-        return Err(refuse(r#"is missing; it is LogQL, such as {} |= "text""#));
+        return Err(refuse(r#"is missing; it is LogQL, such as {} | search "text""#));
     }
     let log = parse_log_selector_allow_empty(&query).map_err(|error| match error.col {
         0 => refuse("must be a valid log query that tests each line on its own"),

@@ -55,7 +55,7 @@ fn cuts(lines: &[Line]) -> Vec<bool> {
 }
 
 impl Batch {
-    fn add(&mut self, Line { labels, timestamp, text, metadata }: Line) {
+    fn add(&mut self, Line { labels, timestamp, text, metadata, .. }: Line) {
         if self.request.streams.last().is_none_or(|stream| *stream.labels != *labels) {
             self.request.streams.push(StreamAdapter { labels: labels.to_string(), entries: Vec::new(), hash: 0 });
             self.times.push((timestamp, timestamp));
@@ -88,6 +88,7 @@ mod tests {
         {
             let line = |timestamp, letter: char| Line {
                 labels: "{a=\"b\"}".into(),
+                stream: skald_model::Labels::from_pairs([("a", "b")]),
                 timestamp,
                 text: letter.to_string().repeat(600_000),
                 metadata: BTreeMap::new(),

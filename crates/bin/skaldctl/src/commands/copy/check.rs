@@ -1,10 +1,10 @@
 //! Finds out whether the target has every line, since a server may answer a push with success and drop its lines.
 //!
 //! The target's count and bytes settle that only where it had no lines before. Elsewhere its own lines could make up for
-//! missing ones, so the lines themselves are compared, by timestamp and text.
+//! missing ones, so the lines themselves are compared, by timestamp, text, and the labels or metadata that the query tests.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeSet, HashMap},
     hash::{BuildHasher, RandomState},
     num::NonZeroU64,
 };
@@ -35,6 +35,9 @@ const COMPARED_LINES: usize = 1 << 20;
 /// The default of `max_entries_limit_per_query`.
 const QUERY_LINES_MAX: NonZeroU64 = NonZeroU64::new(5000).expect("not zero");
 
+/// The timestamp and the text of a line, and its values for [`Target::unselected`].
+type Key<'a> = (i64, &'a str, Vec<Option<&'a str>>);
+
 /// The lines that were read from the source for a range of time.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Tally {
@@ -50,6 +53,8 @@ pub(super) struct Tally {
 pub(super) struct Target<'a> {
     /// Its query is a selector alone. A filter would hide changed lines, and a parser would fail a count.
     pub(super) streams: Source<'a>,
+    /// The labels and metadata that only the source's query tests. An equal line of another pod must not pass for a copy.
+    pub(super) unselected: BTreeSet<String>,
     pub(super) has_exports: bool,
 }
 
@@ -106,11 +111,12 @@ impl Target<'_> {
         let (mut wanted, mut start, mut missing) = (HashMap::<u64, u64>::new(), range.start, 0);
         while let Some(page) = reader.page().await.context("the source")? {
             for line in &page.lines {
-                *wanted.entry(hasher.hash_one((line.timestamp, line.text.as_str()))).or_default() += 1;
+                let key = (line.timestamp, line.text.as_str(), self.values(|name| line.value(name)));
+                *wanted.entry(hasher.hash_one(key)).or_default() += 1;
             }
             if wanted.len() >= COMPARED_LINES || page.end_ns == range.end {
-                let found = |timestamp: i64, text: &str| {
-                    wanted.entry(hasher.hash_one((timestamp, text))).and_modify(|left| *left = left.saturating_sub(1));
+                let found = |key: Key<'_>| {
+                    wanted.entry(hasher.hash_one(key)).and_modify(|left| *left = left.saturating_sub(1));
                 };
                 self.visit(Range { start, end: page.end_ns }, found).await?;
                 missing += wanted.drain().map(|(_, left)| left).sum::<u64>();
@@ -120,19 +126,27 @@ impl Target<'_> {
         Ok(missing)
     }
 
-    /// Passes the timestamp and the text of each of the target's lines to `found`.
-    async fn visit(&self, range: Range, mut found: impl FnMut(i64, &str)) -> anyhow::Result<()> {
+    fn values<'l>(&self, value: impl Fn(&str) -> Option<&'l str>) -> Vec<Option<&'l str>> {
+        self.unselected.iter().map(|name| value(name)).collect()
+    }
+
+    /// Passes each of the target's lines to `found`.
+    async fn visit(&self, range: Range, mut found: impl FnMut(Key<'_>)) -> anyhow::Result<()> {
         if self.has_exports {
             let mut reader = self.streams.read(range);
             while let Some(page) = reader.page().await? {
-                page.lines.iter().for_each(|line| found(line.timestamp, &line.text));
+                page.lines
+                    .iter()
+                    .for_each(|line| found((line.timestamp, &line.text, self.values(|name| line.value(name)))));
             }
             return Ok(());
         }
         let mut pager = Pager::new(range, true, 0, self.page_lines(range).await?);
         while let Some(page) = pager.page() {
             let streams = self.query(page.range, page.limit).await?;
-            pager.accept(page, streams).iter().for_each(|line| found(line.timestamp, &line.line));
+            for line in &pager.accept(page, streams) {
+                found((line.timestamp, &line.line, self.values(|name| line.labels.get(name))));
+            }
         }
         Ok(())
     }

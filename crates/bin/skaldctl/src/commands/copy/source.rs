@@ -43,10 +43,19 @@ pub(super) struct Page {
 }
 
 pub(super) struct Line {
+    /// The labels as they are sent.
     pub(super) labels: Arc<str>,
+    pub(super) stream: Labels,
     pub(super) timestamp: i64,
     pub(super) text: String,
     pub(super) metadata: BTreeMap<String, String>,
+}
+
+impl Line {
+    /// Returns the value of its label or metadata `name`.
+    pub(super) fn value(&self, name: &str) -> Option<&str> {
+        self.stream.get(name).or_else(|| self.metadata.get(name).map(String::as_str))
+    }
 }
 
 /// A line of the format `categorized`. The last one has only `end` or `error`.
@@ -70,7 +79,7 @@ struct Categories {
 }
 
 /// The labels of a stream as they are sent, and those that become metadata.
-struct Stream(Arc<str>, Vec<(String, String)>);
+struct Stream(Arc<str>, Labels, Vec<(String, String)>);
 
 /// The lines of a query at a server.
 #[derive(Clone, Copy)]
@@ -112,7 +121,8 @@ impl<'a> Source<'a> {
         let may_move = labels.keys().any(|name| !self.metadata_names.contains(name));
         let names = self.metadata_names.iter().filter(|_| may_move);
         let moved = names.filter_map(|name| labels.remove_entry(name)).collect();
-        Ok(Stream(Labels::from_pairs(labels).to_string().into(), moved))
+        let labels = Labels::from_pairs(labels);
+        Ok(Stream(labels.to_string().into(), labels, moved))
     }
 }
 
@@ -165,7 +175,7 @@ impl Reader<'_> {
             }
             bytes += json.len();
             ensure!(bytes <= PAGE_BYTES_MAX, "the lines at {timestamp} exceed 1 GiB; copy fewer streams at a time");
-            let Stream(labels, moved) = match streams.get(stream) {
+            let Stream(labels, stream, moved) = match streams.get(stream) {
                 Some(known) => known,
                 None => streams.entry(stream.to_owned()).or_insert(self.source.stream(stream)?),
             };
@@ -174,7 +184,7 @@ impl Reader<'_> {
             {
                 page.changed.push((labels.clone(), timestamp));
             }
-            page.lines.push(Line { labels: labels.clone(), timestamp, text, metadata });
+            page.lines.push(Line { labels: labels.clone(), stream: stream.clone(), timestamp, text, metadata });
         }
     }
 

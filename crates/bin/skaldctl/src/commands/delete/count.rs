@@ -18,7 +18,7 @@ use crate::{
 
 const MILLISECOND: i64 = 1_000_000;
 
-/// Most queries into which a range is split. The server refuses the parts of a longer range, and names its limit.
+/// Most queries into which a range is split. A longer range is not counted.
 const PARTS_MAX: i64 = 64;
 
 /// Most lines that are read from the millisecond before a range.
@@ -62,6 +62,10 @@ pub(super) async fn count(session: &Session, log: &LogExpr, range: Range, sample
         count.gap = Some(format!("with this selector, a query finds only streams that have {SERVICE_NAME_LABEL}"));
     }
     let parts = parts(range, &limits);
+    for limit in [limits.max_query_length, limits.max_query_range].into_iter().filter(|limit| !limit.is_zero()) {
+        let fits = |part: &Range| part.end.saturating_sub(part.start) <= limit.as_nanos();
+        ensure!(parts.iter().all(fits), "the range is longer than {PARTS_MAX} queries of {limit}; give a later start");
+    }
     for part in &parts {
         let (lines, warnings) = count_part(session, &log, *part).await?;
         count.lines += lines;

@@ -13,7 +13,7 @@ use super::{
     count::{Count, count},
 };
 use crate::{
-    cli::{DeleteCreateArgs, OutputArgs},
+    cli::{DeleteCreateArgs, OutputArgs, ServerArgs},
     error::{self, mark_closed_output},
     output::Printer,
     session::Session,
@@ -36,9 +36,12 @@ const SAMPLES_MAX: usize = 5;
 ///
 /// # Errors
 /// If the request is refused, a dry run cannot count, or writing to stdout fails.
-pub(super) async fn create(session: &Session, args: &DeleteCreateArgs) -> anyhow::Result<()> {
+pub(super) async fn create(session: &Session, server: &ServerArgs, args: &DeleteCreateArgs) -> anyhow::Result<()> {
     let range = args.range.resolve(session.now, &session.zone)?;
     if args.dry_run {
+        // A query would take these for several tenants, and a request would be refused.
+        let is_several = server.org_id().is_some_and(|id| id.contains('|') || id.split(':').next() == Some("*"));
+        ensure!(!is_several, "a delete request has one tenant, so name it in --org-id");
         ensure!(range.end <= session.now, "deletes in the future are not allowed");
         let count = count_request(session, args, range, SAMPLES_MAX).await.context("the dry run has failed")?;
         let output = OutputArgs { include_common_labels: true, ..OutputArgs::default() };
