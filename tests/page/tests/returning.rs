@@ -51,6 +51,21 @@ async fn a_line_has_a_link_and_the_context_of_other_streams() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_context_of_a_line_stays_within_its_pod() -> Result<()> {
+    let (server, browser) = site(1280).await?;
+    for (text, pod) in [("own start", "cart-0"), ("other start", "cart-1"), ("own failure", "cart-0")] {
+        server.push_with_metadata("cart", text, &json!({"pod": pod})).await?;
+    }
+    browser.search("{app=`cart`} |= `failure`").await?;
+    browser.click("#lines .line", "own failure").await?;
+    browser.click(".actions button", "Show context").await?;
+    browser.shows("dialog li", "own start").await?;
+    ensure!(browser.value("document.querySelectorAll('dialog li').length").await? == 2);
+    browser.click("dialog button", "pod cart-0").await?;
+    browser.shows("dialog .source", "cart-1").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn every_offered_range_works_and_times_are_read_as_people_write_them() -> Result<()> {
     let (_server, browser) = site(1280).await?;
     browser.click("#range", "Last 1 hour").await?;

@@ -15,6 +15,9 @@ use crate::{
 /// Length of a value up to which its matcher is repeated to narrow the streams. The size of a query is limited.
 const REPEATED_BYTES_MAX: usize = 4096;
 
+/// The names under which agents store the pod. As metadata, it lets the pods of a workload share a stream.
+const POD_NAMES: [&str; 2] = ["pod", "k8s_pod_name"];
+
 /// Tells whether a matcher with this name tests metadata.
 type TestsMetadata<'a> = &'a dyn Fn(&str) -> bool;
 
@@ -68,8 +71,13 @@ impl LogExpr {
         })
     }
 
+    /// Returns the filters that keep the context of a line within the pod that the query names.
+    pub fn pod_filters(&self) -> Vec<Stage> {
+        POD_NAMES.iter().filter_map(|name| self.fixed(name)).map(Stage::from).collect()
+    }
+
     /// Returns a matcher for the label or metadata `name` that all lines of the query pass, if the query fixes it with `=`.
-    pub fn fixed(&self, name: &str) -> Option<Matcher> {
+    fn fixed(&self, name: &str) -> Option<Matcher> {
         let fixes =
             |matcher: &&Matcher| matcher.name() == name && matcher.op() == MatchOp::Eq && !matcher.matches_empty();
         if let Some(matcher) = self.matchers.iter().find(fixes) {

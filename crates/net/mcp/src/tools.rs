@@ -10,9 +10,10 @@ use std::{cmp::Reverse, ops::Range};
 use serde_json::Value;
 use skald_http_formats::params;
 use skald_logql::{
-    Expr, LogExpr, Matcher,
+    Expr, LogExpr, MatchOp, Matcher,
     syntax::ast::{ResultStage, Stage},
 };
+use skald_model::{DETECTED_LEVEL, SERVICE_NAME_LABEL};
 
 use self::grouping::Grouping;
 use crate::{
@@ -67,6 +68,8 @@ struct Call<'a> {
 struct Query {
     text: String,
     selector: String,
+    /// The query for the lines around one of its lines.
+    surroundings: String,
     /// The selectors of its inner queries.
     inner_selectors: Vec<String>,
     has_stages: bool,
@@ -82,6 +85,16 @@ impl Query {
         let selectors = std::iter::once(&self.selector).chain(&self.inner_selectors);
         selectors.map(|selector| (selector.clone(), range.clone())).collect()
     }
+}
+
+/// Returns the lines of every level in the streams of `log`, within the pod that it names.
+fn surroundings_of(log: &LogExpr) -> String {
+    let mut around = LogExpr { matchers: log.matchers.clone(), stages: log.pod_filters() };
+    around.matchers.retain(|matcher| matcher.name() != DETECTED_LEVEL);
+    if around.matchers.iter().all(Matcher::matches_empty) {
+        around.matchers.extend(Matcher::new(SERVICE_NAME_LABEL, MatchOp::Re, ".+"));
+    }
+    around.to_string()
 }
 
 fn selector_of(log: &LogExpr) -> String {
@@ -160,7 +173,7 @@ impl Call<'_> {
     }
 
     async fn context(&self) -> Result<Answer, String> {
-        let selector = self.query().await?.selector;
+        let selector = self.query().await?.surroundings;
         let time_ns = arguments::time(&self.arguments.time, 0)?;
         let half = self.limit.div_ceil(2);
         let before = self.lines(&selector, time_ns.saturating_sub(CONTEXT_NS)..time_ns, half, "backward").await?;
@@ -223,6 +236,7 @@ impl Call<'_> {
                 Ok(Query {
                     text: log.to_string(),
                     selector,
+                    surroundings: surroundings_of(log),
                     inner_selectors,
                     has_stages: !log.stages.is_empty(),
                     is_ranked,
@@ -299,6 +313,17 @@ mod tests {
         {
             let ends = interval_ends(&range, 10);
             assert_eq!((ends.start, ends.end), expect, "{range:?}");
+        }
+    }
+
+    #[test]
+    fn context_has_every_level_of_the_named_pod() {
+        for (query, expect) in [
+            (r#"{app="a", detected_level="error"} |= "x""#, r#"{app="a"}"#),
+            (r#"{app="a"} |= "x" | pod="p""#, r#"{app="a"} | pod="p""#),
+            (r#"{detected_level="error"}"#, r#"{service_name=~".+"}"#),
+        ] {
+            assert_eq!(surroundings_of(&skald_logql::parse_log_selector(query).unwrap()), expect);
         }
     }
 }

@@ -1,8 +1,9 @@
-// The context of a line: the unfiltered lines before and after it, of its stream or of all that share some of its labels.
+// The context of a line: the unfiltered lines before and after it, of its stream and pod, or of all that share some of its labels.
 
 import { ask, nanos } from './api.js';
 import { el, show } from './dom.js';
 import { keyOf, linesOf, selectorOf } from './lines.js';
+import { quote } from './logql.js';
 import { painted } from './paint.js';
 import { modal } from './popup.js';
 import { clock } from './time.js';
@@ -13,18 +14,24 @@ const STEP = 25;
 /** Maximum time distance searched per request. */
 const REACH_MS = 86400e3;
 
+/** The names under which agents store the pod. As metadata, it lets the pods of a workload share a stream. */
+const POD_NAMES = ['pod', 'k8s_pod_name'];
+
 /** @typedef {import('./lines.js').Line} Line */
 
 /** @param {Line} line */
 export function surround(line) {
-  const names = Object.keys(line.stream);
+  const pods = POD_NAMES.filter((name) => name in line.metadata);
+  const names = [...Object.keys(line.stream), ...pods];
   const kept = new Set(names);
   const body = el('div');
   const draw = () => {
     for (const [at, button] of buttons.entries()) button.setAttribute('aria-pressed', String(kept.has(names[at])));
-    const labels = Object.fromEntries([...kept].map((name) => [name, line.stream[name]]));
+    const labels = Object.entries(line.stream).filter(([name]) => kept.has(name));
+    const filters = pods.filter((name) => kept.has(name)).map((name) => ` | ${name}=${quote(line.metadata[name])}`);
     const all = `{${names.includes('service_name') ? 'service_name' : names[0]}=~".+"}`;
-    fill(body, line, kept.size ? selectorOf(labels) : all, kept.size < names.length);
+    const selector = labels.length ? selectorOf(Object.fromEntries(labels)) : all;
+    fill(body, line, selector + filters.join(''), kept.size < names.length);
   };
   const toggle = (/** @type {string} */ name) => {
     if (!kept.delete(name)) kept.add(name);
@@ -36,7 +43,7 @@ export function surround(line) {
   };
   const title = 'Turn off a label to include the streams that differ in it';
   const buttons = names.map((name) =>
-    el('button', { title, onclick: () => toggle(name) }, `${name} ${line.stream[name]}`),
+    el('button', { title, onclick: () => toggle(name) }, `${name} ${line.stream[name] ?? line.metadata[name]}`),
   );
   const all = el('button', { onclick: widen }, 'All streams');
   const labels = el(
@@ -96,11 +103,13 @@ function row(line, centre, isWide) {
   const isIt = line === centre;
   const { stream } = line;
   const differing = ['service_name', ...Object.keys(stream)].find((name) => stream[name] !== centre.stream[name]);
+  const pod = POD_NAMES.map((name) => line.metadata[name]).find(Boolean);
+  const source = differing ? stream[differing] : (pod ?? stream.service_name);
   return el(
     'li',
     { class: line.level, 'aria-current': isIt || null, tabindex: isIt && -1 },
     el('time', null, clock(line.ms)),
-    isWide && el('small', { class: 'source', title: selectorOf(stream) }, stream[differing ?? 'service_name'] ?? ''),
+    isWide && el('small', { class: 'source', title: selectorOf(stream) }, source ?? ''),
     el('span', null, ...painted(line.text, [])),
   );
 }

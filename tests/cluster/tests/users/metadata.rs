@@ -54,6 +54,24 @@ async fn delete(caller: &Caller, query: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_read_limit_treats_a_matcher_as_its_filter() -> Result<()> {
+    let users = vec![user("some", &["t"], &["query"], &json!({"t": r#"{detected_level!="info"}"#}))];
+    let skald = Skald::start(users, &[]).await?;
+    let [mut admin, mut some] = ["admin", "some"].map(|name| skald.as_user(name, "t"));
+    push(&admin, now() - 600 * SECOND_NS, 0).await?;
+    for caller in [&mut admin, &mut some] {
+        caller.headers.push(("x-loki-query-limits", r#"{"maxQueryBytesRead": "100B"}"#.to_owned()));
+    }
+    let ask = async |caller: &Caller, query| caller.get("/loki/api/v1/query_range", &[("query", query)]).await;
+    let refused = ask(&admin, r#"{app="shop"} | detected_level="error""#).await?;
+    ensure!(refused.0 == 400 && refused.1.contains("(query: "), "{refused:?}");
+    ensure!(ask(&admin, r#"{app="shop", detected_level="error"}"#).await? == refused);
+    let (status, text) = ask(&some, SHOP).await?;
+    ensure!(status == 400 && text.contains("too many bytes;"), "the size includes hidden lines: {text}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn listing_a_name_changes_selectors_and_no_stored_line() -> Result<()> {
     let overrides = tempfile::NamedTempFile::new()?;
     std::fs::write(&overrides, "overrides: {}")?;
@@ -126,7 +144,11 @@ async fn listing_a_name_changes_selectors_and_no_stored_line() -> Result<()> {
 
     // Usage knows only whole streams, of which this user may see none.
     ensure!(get(&admin, "usage", SHOP).await?["data"]["total"]["received"] != 0);
-    ensure!(get(&others, "usage", SHOP).await?["data"]["total"]["received"] == 0);
+    let usage = get(&others, "usage", SHOP).await?;
+    ensure!(
+        usage["data"]["total"]["received"] == 0 && usage["warnings"].to_string().contains("kept by stream"),
+        "{usage}"
+    );
     let patterns = get(&others, "usage/patterns", SHOP).await?["data"].take();
     let is_bounded = |it: &Value| it["selector"].as_str().is_some_and(|it| it.contains(r#"} | pod!="cart-0" |> "#));
     ensure!(patterns.as_array().is_some_and(|all| !all.is_empty() && all.iter().all(is_bounded)), "{patterns}");

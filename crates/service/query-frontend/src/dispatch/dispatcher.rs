@@ -146,7 +146,8 @@ impl Dispatcher {
                 None => self.work(move || scope.rewrite(number, &original)).await?,
             };
             let Some(rewritten) = rewritten else { return Ok(None) };
-            text.clone_from(&rewritten.text);
+            let streams = rewritten.streams.as_ref().filter(|_| request.sizes_whole_streams);
+            text.clone_from(streams.unwrap_or(&rewritten.text));
             query = Some(rewritten);
         }
         source.bound.on_metadata(source.settings()).for_each(|filter| task.restrict_context(filter));

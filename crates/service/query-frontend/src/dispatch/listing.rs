@@ -16,6 +16,10 @@ use crate::{
     request::RequestContext,
 };
 
+/// The error without the size, which would include lines that the user may not see.
+const TOO_MANY_BYTES: &str = "the query would read too many bytes; consider adding more specific stream selectors or reduce \
+                              the time range of the query; the limit is limits_config.max_query_bytes_read";
+
 /// Rejects a query whose size exceeds the tenant's read limit.
 pub(crate) async fn check_size(
     dispatcher: &Dispatcher,
@@ -25,8 +29,8 @@ pub(crate) async fn check_size(
     if request.limits.max_query_bytes_read.bytes() == 0 {
         return Ok(());
     }
-    // Without the indexes, the check would itself read all that the limit forbids.
-    let request = &RequestContext { optimizations: Optimizations::On, ..request.clone() };
+    // Without the indexes, the check would itself read all that the limit forbids. So would filters on metadata.
+    let request = &RequestContext { optimizations: Optimizations::On, sizes_whole_streams: true, ..request.clone() };
     let total = |task| StreamsTask { listing: Listing::Sums(Vec::new()), ..task };
     if size_error(dispatcher, request, selections.iter().cloned().map(total).collect()).await?.is_none() {
         return Ok(());
@@ -48,7 +52,8 @@ async fn size_error(
     let of_streams = outcomes.iter().flat_map(|outcome| &outcome.streams).map(|stream| stream.bytes);
     let of_totals = outcomes.iter().flat_map(|outcome| &outcome.totals).map(|totals| totals.bytes);
     let bytes = of_streams.chain(of_totals).fold(0, u64::saturating_add);
-    Ok(request.limits.query_bytes_error(bytes))
+    let error = request.limits.query_bytes_error(bytes);
+    Ok(error.map(|text| if request.scope.hides_lines() { TOO_MANY_BYTES.to_owned() } else { text }))
 }
 
 /// Runs a streams task for each selection.

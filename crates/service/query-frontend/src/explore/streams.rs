@@ -53,12 +53,13 @@ pub(crate) async fn list_all_values(
         .await
 }
 
-/// Estimates the rows and bytes of the matching streams, without listing them.
+/// Estimates the rows and bytes of the matching streams, without listing them or testing the metadata of their lines.
 pub(crate) async fn estimated_size(
     dispatcher: &Dispatcher,
     request: &RequestContext,
     parameters: &StreamsRequest,
 ) -> Result<(u64, u64), QueryError> {
+    let request = &RequestContext { sizes_whole_streams: true, ..request.clone() };
     let outcomes = run_listings(dispatcher, request, selections(parameters, &Listing::Sums(Vec::new()))).await?;
     let sums = outcomes.iter().flat_map(|outcome| &outcome.streams);
     Ok(sums.fold((0, 0), |(rows, bytes), sum| (rows + sum.rows, bytes + sum.bytes)))

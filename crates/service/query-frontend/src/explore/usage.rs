@@ -36,6 +36,9 @@ const READS_MAX: usize = 8;
 /// The longest time whose volumes one task counts.
 const VOLUME_HOURS_MAX: i64 = 31 * DAY_HOURS;
 
+const BY_STREAM: &str = "usage is kept by stream, so it leaves out the streams in which a matcher of the query or of the \
+                         user's selector would test structured metadata";
+
 type Selections = BTreeMap<TenantId, Selection>;
 
 /// Parameters of a usage report.
@@ -87,6 +90,9 @@ pub(crate) async fn report_usage(
     let scope = request.scope.clone();
     let selections = engine.dispatcher.work(move || selections(&scope, &selector)).await?;
     let mut recorded = read_recorded(engine, &grouping, Some(selections.clone()), &request.memory).await?;
+    let tests_metadata =
+        |selection: &Selection| selection.matchers.iter().any(|it| request.scope.tests_metadata(it.name()));
+    recorded.warnings.extend(selections.values().any(tests_metadata).then(|| BY_STREAM.to_owned()));
     let mut oldest_ns = Vec::new();
     for source in request.scope.sources() {
         let tenant = &source.tenant;

@@ -188,6 +188,7 @@ async fn serve_inner(
             deadline: Instant::now() + timeout,
             no_cache: optimizations.are_off() || cache_control.trim().eq_ignore_ascii_case("no-cache"),
             optimizations,
+            sizes_whole_streams: false,
             wants_largest: false,
             own_series_max: None,
             has_old_querier: Arc::default(),

@@ -58,6 +58,8 @@ pub(crate) struct RequestContext {
     /// Collects the read states of the tasks, while their results may be cached. Those of partial aggregates follow
     /// those of their graph.
     pub(crate) read_states: Vec<Arc<Mutex<dyn ReadStateSink>>>,
+    /// Whether tasks leave out the filters of matchers on metadata. Only for sizes, which the client is not told.
+    pub(crate) sizes_whole_streams: bool,
     /// Whether exceeding the series limit returns the largest series instead of an error.
     pub(crate) wants_largest: bool,
     /// Series limit in place of `max_query_series`. Queriers do not know it, and are asked for one series more.

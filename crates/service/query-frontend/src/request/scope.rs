@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use skald_access::Bound;
 use skald_limits::{DemoteLabels, Limits};
 use skald_logql::{
-    Expr, MatchOp, Matcher,
+    Expr, LogExpr, MatchOp, Matcher,
     syntax::ast::{LabelFilter, Stage},
 };
 use skald_model::{DETECTED_LEVEL, TenantId};
@@ -45,6 +45,8 @@ pub(crate) struct TenantScope {
 /// A query rewritten for one tenant.
 pub(crate) struct Rewritten {
     pub(crate) text: String,
+    /// The selector of a log query, without any stage.
+    pub(crate) streams: Option<String>,
     /// Each selector with its stages, as (rewritten, original).
     selectors: Vec<(String, String)>,
     /// Set for a multi-tenant request.
@@ -122,6 +124,11 @@ impl Scope {
         stages
     }
 
+    /// Whether a bound hides some lines of a stream.
+    pub(crate) fn hides_lines(&self) -> bool {
+        self.sources.iter().any(|source| source.bound.on_metadata(source.settings()).next().is_some())
+    }
+
     /// Formats the tenants as in the request header.
     pub(crate) fn name(&self) -> String {
         self.sources.iter().map(|source| source.tenant.as_str()).collect::<Vec<_>>().join("|")
@@ -168,7 +175,12 @@ impl Scope {
             bound.apply(&mut expr);
             expr.test_metadata(&|name| limits.demote_labels.tests_metadata(name));
             let selectors = texts(&expr).into_iter().zip(original).collect();
-            Arc::new(Rewritten { text: expr.to_string(), selectors, label })
+            let text = expr.to_string();
+            let streams = match expr {
+                Expr::Log(log) => Some(LogExpr { stages: Vec::new(), ..log }.to_string()),
+                Expr::Metric(_) => None,
+            };
+            Arc::new(Rewritten { text, streams, selectors, label })
         });
         let mut rewritten = rewritten.lock();
         if rewritten.len() < REWRITTEN_MAX {

@@ -20,9 +20,6 @@ use crate::{
 /// Key of the structured metadata that marks a line of context.
 const MARK: &str = "__context__";
 
-/// The names under which agents store the pod. As metadata, it lets the pods of a workload share a stream.
-const POD_NAMES: [&str; 2] = ["pod", "k8s_pod_name"];
-
 /// Reach of the first window, and the factor by which it widens.
 const FIRST_WINDOW_NS: i64 = 1_000_000_000;
 const WIDENING: i64 = 60;
@@ -70,7 +67,7 @@ impl Search {
         matches: Vec<LogEntries>,
     ) -> Self {
         let stages = [scope.metadata_filters(|_| expr.matchers.clone()), expr.stages.clone()].concat();
-        let pod: Vec<Stage> = POD_NAMES.iter().filter_map(|name| expr.fixed(name)).map(Stage::from).collect();
+        let pod = expr.pod_filters();
         let mut within =
             scope.metadata_filters(|source| source.bound.on_metadata(source.settings()).cloned().collect());
         within.extend_from_slice(&pod);
