@@ -29,7 +29,7 @@ fn sum(value: u64) -> Answer {
 /// Lines with the timestamp of [`TWO`].
 fn found(texts: &[&str]) -> Answer {
     let values: Vec<_> = texts.iter().map(|text| ["1700000002000000000", text]).collect();
-    let result = serde_json::json!([{"stream": {"a": "c"}, "values": values}]);
+    let result = serde_json::json!([{"stream": {"a": "c", "pod": "p"}, "values": values}]);
     (200, format!(r#"{{"data":{{"resultType":"streams","result":{result}}}}}"#).leak())
 }
 
