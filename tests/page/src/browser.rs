@@ -59,7 +59,9 @@ pub enum Key {
 }
 
 impl Key {
-    fn code(self) -> &'static str {
+    /// Returns the character that stands for the key in [`Browser::write`].
+    #[must_use]
+    pub fn code(self) -> &'static str {
         match self {
             Self::Enter => "\u{e007}",
             Self::Escape => "\u{e00c}",

@@ -107,10 +107,10 @@ async fn labels_values_and_fields_complete() -> Result<()> {
     browser.write("pay").await?;
     browser.until("document.querySelectorAll('#completion li').length === 1").await?;
     browser.press(Key::Tab).await?;
-    browser.write(" | json | user").await?;
+    browser.write(" | json | ").await?;
     browser.shows("#completion li", "user_id").await?;
-    browser.press(Key::Down).await?;
-    browser.press(Key::Enter).await?;
+    // The open menu narrows at once, without waiting for the next answer.
+    browser.write(&format!("user{}{}", Key::Down.code(), Key::Enter.code())).await?;
     browser.write("8\"").await?;
     browser.press(Key::Enter).await?;
     browser.shows("#summary", "1 line ").await?;

@@ -14,7 +14,7 @@ import { isPlain, spelled, split } from './words.js';
  * @property {number} [back] number of characters to move the caret back afterwards
  */
 
-/** @typedef {{ from: number, typed: string, choices: Choice[] | Promise<Choice[]> }} Completion */
+/** @typedef {{ from: number, choices: Choice[] | Promise<Choice[]> }} Completion */
 /** @typedef {import('./logql.js').Token} Token */
 
 /** `¦` marks the caret's position after insertion. */
@@ -104,7 +104,6 @@ export function complete(query, caret, span) {
   const isSelecting = open >= 0 && !before.slice(open).some((token) => token.text === '}');
   const isTyping = last?.kind === 'word' && last.end === caret;
   const from = isTyping ? last.start : caret;
-  const typed = isTyping ? last.text : '';
   const previous = before.at(isTyping ? -2 : -1);
   if (last?.kind === 'string' && last.isOpen) {
     const [name, operator] = before.slice(-3);
@@ -121,7 +120,7 @@ export function complete(query, caret, span) {
         back: isClosed ? -1 : 0,
       })),
     );
-    return { from: last.start + 1, typed: last.text.slice(1), choices };
+    return { from: last.start + 1, choices };
   }
   if (isSelecting) {
     if (previous?.text !== '{' && previous?.text !== ',') return null;
@@ -129,12 +128,11 @@ export function complete(query, caret, span) {
     const names = labelNames(span, others(before, open));
     return {
       from,
-      typed,
       choices: names.then((found) => found.map((name) => ({ text: name, insert: hasOperator ? name : `${name}="` }))),
     };
   }
   if (isNaming(before, isTyping)) {
-    return { from, typed, choices: names(query, before, span).then((found) => found.filter(isLabel)) };
+    return { from, choices: names(query, before, span).then((found) => found.filter(isLabel)) };
   }
   if (previous?.text === '|') {
     const fields = names(query, before, span).then((found) =>
@@ -145,7 +143,6 @@ export function complete(query, caret, span) {
     );
     return {
       from,
-      typed,
       choices: fields.then(
         (found) => [...fixed(STAGES), ...found],
         () => fixed(STAGES),
@@ -153,13 +150,13 @@ export function complete(query, caret, span) {
     };
   }
   const isBegin = !previous || ['(', '+', '-', '*', '/', 'and', 'or', 'unless'].includes(previous.text);
-  if (isBegin) return { from, typed, choices: fixed(FUNCTIONS) };
+  if (isBegin) return { from, choices: fixed(FUNCTIONS) };
   if (
     !isTyping &&
     (previous.text === '}' || previous.kind === 'string' || previous.kind === 'word') &&
     before.some((token) => token.text === '}')
   ) {
-    return /\s$/.test(query.slice(0, caret)) || previous.text === '}' ? { from, typed, choices: fixed(FILTERS) } : null;
+    return /\s$/.test(query.slice(0, caret)) || previous.text === '}' ? { from, choices: fixed(FILTERS) } : null;
   }
   return null;
 }
@@ -187,7 +184,7 @@ function completeWords(query, caret, span) {
   if (known.key !== key) known = { key, choices: name ? valuesOf(name, lines, span) : namesOf(lines, span) };
   // The first word may also begin a function.
   const functions = before.trim() === typed ? fixed(FUNCTIONS) : [];
-  return { from: caret - typed.length, typed, choices: known.choices.then((choices) => [...choices, ...functions]) };
+  return { from: caret - typed.length, choices: known.choices.then((choices) => [...choices, ...functions]) };
 }
 
 /** @param {string} selector @param {import('./time.js').Span} span */

@@ -34,6 +34,8 @@ export class Editor {
       this.paint();
       this.clear();
       this.changed();
+      // New choices take a request. Meanwhile, a key must not take one that no longer fits the text.
+      this.offer(this.choices, this.from);
       this.suggest(PAUSE_MS);
     });
     this.area.addEventListener('keydown', (event) => this.key(event));
@@ -106,13 +108,22 @@ export class Editor {
     const asked = this.asked;
     if (!completion) return this.close();
     const choices = await Promise.resolve(completion.choices).catch(() => []);
-    // Discard the result if the user has typed or left in the meantime.
-    if (asked !== this.asked || document.activeElement !== this.area) return;
+    // Discard the result if a newer one was asked for, or the user has left.
+    if (asked === this.asked && document.activeElement === this.area) this.offer(choices, completion.from);
+  }
+
+  /**
+   * Shows the choices that fit the text between `from` and the caret.
+   *
+   * @param {import('./complete.js').Choice[]} choices @param {number} from
+   */
+  offer(choices, from) {
+    const caret = this.area.selectionStart;
     // A slow answer must not undo a selection from the previous choices.
     const chosen = this.hasChosen && this.choices[this.at]?.text;
-    this.choices = matching(choices, completion.typed);
+    this.choices = caret < from ? [] : matching(choices, this.value.slice(from, caret));
     const at = this.choices.findIndex(({ text }) => text === chosen);
-    this.from = completion.from;
+    this.from = from;
     this.at = Math.max(0, at);
     this.hasChosen = at >= 0;
     this.draw();
