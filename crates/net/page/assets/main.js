@@ -4,47 +4,47 @@
 // `metric`, `usage`, `rules` and `start` show results. `frame` has the fixed elements. `editor`, `filters`, `sidebar` and
 // `details` edit the query with the help of `refine`, `words` and `logql`. `saved` and `alert` keep a search.
 
-import { ApiError, nanos } from './api.js';
-import { Chart } from './chart.js';
-import { Contrast } from './contrast.js';
-import { details } from './details.js';
-import { announce, copy, el, show } from './dom.js';
-import { lineDownloads, metricDownloads } from './download.js';
-import { Editor } from './editor.js';
-import { asLabel, elementsIn, namesIn } from './fields.js';
-import { Filters } from './filters.js';
-import { buttons, clearWarnings, notify, parts, refresh, reveal, toggleFields } from './frame.js';
-import { idOf } from './lines.js';
-import { List } from './list.js';
-import { Live } from './live.js';
-import { findsLines, groupedBy, isCount, isTotal, withStage, withStageOnce } from './logql.js';
-import { Metric } from './metric.js';
-import { more } from './more.js';
-import { warnOfRetention } from './notices.js';
-import { now } from './now.js';
-import { count } from './numbers.js';
-import { patterns } from './patterns.js';
-import { chooser, menu, popup } from './popup.js';
-import { POINTS_MAX, query, sent } from './query.js';
-import { learnLimit, rangePanel } from './range.js';
-import { reasons } from './reasons.js';
-import { recent, record } from './recent.js';
-import { filterFor, filterOut } from './refine.js';
-import { rules } from './rules.js';
-import { saveForm } from './saved.js';
-import { Search } from './search.js';
-import { choose, settings } from './settings.js';
-import { start } from './start.js';
-import { columnsOf, REFRESH_SECONDS, read, write } from './state.js';
-import { columnChooser, suggested } from './table.js';
-import { askForTenant, isAboutTenant } from './tenants.js';
-import { describe, duration, resolve, stepFor } from './time.js';
-import { topValues } from './top.js';
-import { usage } from './usage.js';
-import { isPlain, toLogQL } from './words.js';
+import { rules } from './alerts/rules.js';
+import { saveForm } from './alerts/saved.js';
+import { ApiError, nanos } from './api/api.js';
+import { POINTS_MAX, query, sent } from './api/query.js';
+import { Chart } from './charts/chart.js';
+import { Metric } from './charts/metric.js';
+import { count } from './charts/numbers.js';
+import { details } from './lines/details.js';
+import { lineDownloads, metricDownloads } from './lines/download.js';
+import { asLabel, elementsIn, namesIn } from './lines/fields.js';
+import { idOf } from './lines/lines.js';
+import { List } from './lines/list.js';
+import { Live } from './lines/live.js';
+import { reasons } from './lines/reasons.js';
+import { Search } from './lines/search.js';
+import { columnChooser, suggested } from './lines/table.js';
+import { Editor } from './query/editor.js';
+import { Filters } from './query/filters.js';
+import { findsLines, groupedBy, isCount, isTotal, withStage, withStageOnce } from './query/logql.js';
+import { recent, record } from './query/recent.js';
+import { filterFor, filterOut } from './query/refine.js';
+import { columnsOf, REFRESH_SECONDS, read, write } from './query/state.js';
+import { isPlain, toLogQL } from './query/words.js';
+import { announce, copy, el, show } from './shell/dom.js';
+import { buttons, clearWarnings, notify, parts, refresh, reveal, toggleFields } from './shell/frame.js';
+import { more } from './shell/more.js';
+import { chooser, menu, popup } from './shell/popup.js';
+import { choose, settings } from './shell/settings.js';
+import { askForTenant, isAboutTenant } from './shell/tenants.js';
+import { now } from './time/now.js';
+import { learnLimit, rangePanel } from './time/range.js';
+import { describe, duration, resolve, stepFor } from './time/time.js';
+import { Contrast } from './views/contrast.js';
+import { warnOfRetention } from './views/notices.js';
+import { patterns } from './views/patterns.js';
+import { start } from './views/start.js';
+import { topValues } from './views/top.js';
+import { usage } from './views/usage.js';
 
-/** @typedef {import('./state.js').State} State */
-/** @typedef {import('./time.js').Span} Span */
+/** @typedef {import('./query/state.js').State} State */
+/** @typedef {import('./time/time.js').Span} Span */
 
 /** Retry interval while the server is unavailable. */
 const AGAIN_MS = 3000;
@@ -83,7 +83,7 @@ const editor = new Editor(
   leaveEditor,
 );
 const filters = new Filters(() => editor.value, ask, times);
-/** @type {import('./refine.js').Actions} */
+/** @type {import('./query/refine.js').Actions} */
 const actions = {
   edit: (change) => ask(change(state.query)),
   split: (name) => go({ split: name, baseline: state.baseline }),
@@ -137,7 +137,7 @@ const metric = new Metric(parts.metric, (view) => remember({ view }), narrow);
  * Changes the state, adds a history entry and runs the query.
  *
  * @param {Partial<State>} change
- * @param {import('./time.js').Range | null} [wider] the time range before it was narrowed in the chart
+ * @param {import('./time/time.js').Range | null} [wider] the time range before it was narrowed in the chart
  */
 function go(change, wider = change.from ? null : (history.state?.wider ?? null)) {
   if (change.query !== undefined) lastColumns = [];
@@ -337,7 +337,9 @@ popup(buttons.save, 'Save this search', () => [saveForm(sent(logql, span).text, 
 buttons.compare.addEventListener('click', () => contrast.toggle());
 menu(parts.menu, buttons.menu, buttons.link);
 // The dialog is loaded on its first use, which keeps the first view light.
-buttons.alert.addEventListener('click', async () => (await import('./alert.js')).alertOn(sent(logql, span).text));
+buttons.alert.addEventListener('click', async () =>
+  (await import('./alerts/alert.js')).alertOn(sent(logql, span).text),
+);
 const cost = () => [el('pre', { class: 'account', tabindex: 0 }, account || 'No details are available.')];
 popup(buttons.cost, 'Cost of the query', cost, buttons.menu);
 const downloads = (/** @type {() => void} */ close) => {

@@ -1,6 +1,19 @@
 //! The web UI: static files that call Loki's query API from the browser.
 //!
 //! The page is in `assets/`, with one ES module per job and types in JSDoc comments. Start reading at `assets/main.js`.
+//!
+//! | Folder | Job |
+//! |---|---|
+//! | `api` | requests to the server: queries, pages, counts and tails |
+//! | `time` | the range, its steps, and its picker |
+//! | `query` | the editor, the added filters, and the state in the URL |
+//! | `lines` | the list of lines, their context, and live mode |
+//! | `charts` | charts of counts and of metric queries |
+//! | `views` | the start page, the sidebar, contrasts, patterns and usage |
+//! | `alerts` | alerts, rules and saved searches |
+//! | `shell` | the frame, popups, settings and tenants |
+//! | `style` | the stylesheets |
+//!
 //! The Rust code knows nothing about queries: `files` embeds the assets and `serve` serves them.
 //!
 //! Log lines, labels and errors are always inserted as text, never as markup. [`POLICY`] makes the browser enforce
@@ -54,7 +67,8 @@ async fn asset(
     Path(path): Path<String>,
     headers: HeaderMap,
 ) -> axum::response::Response {
-    let (version, name) = path.rsplit_once('/').unwrap_or(("", &path));
+    // The status pages leave out the version.
+    let (version, name) = if files.has(&path) { ("", &*path) } else { path.split_once('/').unwrap_or_default() };
     // During an upgrade, a page may request a file from a process of another version. That file must not be cached.
     let policy = if version == files.version() { CachePolicy::Immutable } else { CachePolicy::Revalidate };
     files.respond(name, policy, &headers)

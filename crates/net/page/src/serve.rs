@@ -60,6 +60,10 @@ impl Files {
         &self.version
     }
 
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.files.contains_key(name)
+    }
+
     /// Builds the response with the file `name` for a request with `headers`.
     pub(crate) fn respond(&self, name: &str, policy: CachePolicy, headers: &HeaderMap) -> Response {
         let Some(file) = self.files.get(name) else {
@@ -98,7 +102,8 @@ impl Files {
 /// Fills in the page's base URL and version, and adds a preload link for each module of the first view. The browser then loads them in
 /// parallel instead of discovering imports one by one.
 fn home(text: &str, root: &str, version: &str) -> String {
-    let modules = ALL.iter().filter(|(name, _)| name.ends_with(".js") && !["theme.js", "alert.js"].contains(name));
+    let modules =
+        ALL.iter().filter(|(name, _)| name.ends_with(".js") && !["theme.js", "alerts/alert.js"].contains(name));
     let preloads: String =
         modules.map(|(name, _)| format!("<link rel=\"modulepreload\" href=\"assets/{version}/{name}\">\n")).collect();
     text.replace("{root}", root).replace("{version}", version).replace("<!-- modules -->\n", &preloads)

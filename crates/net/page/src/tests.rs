@@ -1,6 +1,6 @@
 //! Tests of the served files, from a client's point of view.
 
-use std::{collections::BTreeSet, io::Read};
+use std::{collections::BTreeSet, io::Read, path::Path};
 
 use axum::{
     Router,
@@ -35,8 +35,10 @@ async fn text(response: Response<Body>) -> String {
 
 #[test]
 fn every_file_of_the_folder_is_served() {
-    let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/assets")).unwrap();
-    let there: BTreeSet<_> = folder.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+    let assets = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/assets"));
+    let list = |folder: &Path| folder.read_dir().unwrap().map(|entry| entry.unwrap().path()).collect::<Vec<_>>();
+    let files = list(assets).into_iter().flat_map(|path| if path.is_dir() { list(&path) } else { vec![path] });
+    let there: BTreeSet<_> = files.map(|path| path.strip_prefix(assets).unwrap().display().to_string()).collect();
     let served: BTreeSet<_> = ALL.iter().map(|(name, _)| (*name).to_owned()).collect();
     assert_eq!(there, served);
 }
@@ -53,7 +55,7 @@ async fn the_page_links_to_immutable_files() {
         assert_eq!(file.status(), 200, "{address}");
         assert_eq!(file.headers()[header::CACHE_CONTROL], "public, max-age=31536000, immutable", "{address}");
         assert_eq!(file.headers()[header::CONTENT_ENCODING], "gzip", "{address}");
-        let name = address.rsplit('/').next().unwrap();
+        let name = address.splitn(4, '/').last().unwrap();
         let (_, expect) = ALL.iter().find(|(known, _)| *known == name).unwrap();
         assert_eq!(text(file).await.trim_end(), crate::serve::without_comments(expect).trim_end(), "{address}");
     }
@@ -62,7 +64,8 @@ async fn the_page_links_to_immutable_files() {
 #[tokio::test]
 async fn unversioned_urls_are_revalidated() {
     // The status pages use unversioned URLs, and a page of another version must work too.
-    for path in ["/assets/status.css", "/assets/0123/main.js", "/"] {
+    for path in ["/assets/status.css", "/assets/style/look.css", "/assets/0123/api/api.js", "/assets/0123/main.js", "/"]
+    {
         let first = get(path, &[]).await;
         assert_eq!(
             (first.status().as_u16(), &first.headers()[header::CACHE_CONTROL]),

@@ -1,0 +1,58 @@
+// Sends a query: expands Grafana's time variables, measures the duration and maps error positions to the original text.
+
+import { seconds } from '../charts/numbers.js';
+import { withVariables } from '../query/logql.js';
+import { warn } from '../shell/frame.js';
+import { duration, stepFor } from '../time/time.js';
+import { ApiError, ask, hasCode } from './api.js';
+
+/** Maximum number of points in a curve. */
+export const POINTS_MAX = 160;
+
+/** @typedef {import('../time/time.js').Span} Span */
+/**
+ * @typedef {object} Answer
+ * @property {any[]} result
+ * @property {boolean} isFull whether the limit was reached, so that there may be more lines
+ * @property {string} cursor position of the next page, if the request had a `cursor` and there is one
+ * @property {string} took
+ * @property {string} account explanation of the query's execution and cost
+ */
+
+/** Returns the query as sent to the server, with variables expanded. @param {string} query @param {Span} span */
+export function sent(query, span) {
+  const range = Math.max(1000, Math.round((span.to - span.from) / 1000) * 1000);
+  return withVariables(query, duration(stepFor(span, POINTS_MAX)), duration(range));
+}
+
+/**
+ * @param {string} written
+ * @param {Span} span
+ * @param {import('./api.js').Parameters} parameters with `time`, those of an instant query
+ * @param {AbortSignal} signal
+ * @returns {Promise<Answer>}
+ */
+export async function query(written, span, parameters, signal) {
+  const { text, back } = sent(written, span);
+  const begun = performance.now();
+  try {
+    const path = parameters.time ? 'loki/api/v1/query' : 'loki/api/v1/query_range';
+    const answer = await ask(path, { query: text, fields: 'all', ...parameters }, signal);
+    answer.warnings?.forEach(warn);
+    const took = seconds((performance.now() - begun) / 1000);
+    /** @type {import('../lines/lines.js').Stream[]} */
+    const result = answer.data.result;
+    const lines = result
+      .flatMap(({ values }) => values ?? [])
+      .filter((value) => !value[2]?.structuredMetadata?.__context__).length;
+    const { cursor = '', stats } = answer.data;
+    return { result, isFull: lines >= Number(parameters.limit), cursor, took, account: stats?.explanation ?? '' };
+  } catch (error) {
+    // Retry with the tenant's lower limit. The remaining lines load on scroll.
+    const most = hasCode(error, 'entries_limit') && /\(\d+ > (\d+)\)/.exec(/** @type {Error} */ (error).message)?.[1];
+    if (most) return query(written, span, { ...parameters, limit: most }, signal);
+    const offset = error instanceof ApiError ? error.offset(text) : null;
+    if (error instanceof ApiError && offset !== null) error.place = back(offset);
+    throw error;
+  }
+}

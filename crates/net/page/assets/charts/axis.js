@@ -1,0 +1,32 @@
+// The axes of charts.
+
+import { svg } from '../shell/dom.js';
+import { ticks } from '../time/time.js';
+
+/** Room for one label of the time axis. */
+const LABEL_PIXELS = 84;
+
+/**
+ * Draws a time axis with its ticks and labels.
+ *
+ * @param {import('../time/time.js').Span} span @param {(ms: number) => number} xOf @param {number} y
+ */
+export function timeAxis(span, xOf, y) {
+  const [left, right] = [xOf(span.from), xOf(span.to)];
+  const marks = ticks(span, Math.max(3, (right - left) / LABEL_PIXELS)).flatMap(({ at, text }) => {
+    const x = Math.round(xOf(at)) + 0.5;
+    const fits = x + 3.5 * text.length < right + 8;
+    return [
+      svg('line', { class: 'axis', x1: x, x2: x, y1: y, y2: y + 4 }),
+      fits && svg('text', { class: 'time', x, y: y + 16 }, text),
+    ];
+  });
+  return [svg('line', { class: 'axis', x1: left, x2: right, y1: y + 0.5, y2: y + 0.5 }), ...marks];
+}
+
+/** Returns 0 and up to three round whole numbers that do not exceed `most`. @param {number} most at least 1 */
+export function roundCounts(most) {
+  const power = 10 ** Math.max(0, Math.floor(Math.log10(most / 4)));
+  const step = power * ([1, 2, 5].find((factor) => 4 * factor * power > most) ?? 10);
+  return Array.from({ length: Math.floor(most / step) + 1 }, (_, at) => at * step);
+}

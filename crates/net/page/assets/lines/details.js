@@ -1,0 +1,73 @@
+// Details of an expanded line: its fields, each with actions.
+
+import { filterFor, filterOut } from '../query/refine.js';
+import { copy, el } from '../shell/dom.js';
+import { precise } from '../time/time.js';
+import { fieldsOf } from './fields.js';
+import { plain } from './paint.js';
+import { surround } from './surround.js';
+import { columnOf } from './table.js';
+
+/** @typedef {import('./lines.js').Line} Line */
+/** @typedef {import('../query/refine.js').Actions} Actions */
+
+const GROUPS = { line: 'Parsed fields', metadata: 'Structured metadata', stream: 'Indexed labels' };
+
+/** @param {Line} line @param {Actions} actions @param {() => string} link returns the link to this line */
+export function details(line, actions, link) {
+  const bodies = Object.entries(GROUPS).map(([origin, title]) => {
+    const fields = fieldsOf(line).filter((field) => field.origin === origin);
+    const head = el('tr', null, el('th', { colspan: 3, scope: 'rowgroup' }, title));
+    return fields.length > 0 && el('tbody', null, head, ...fields.map((field) => row(field, actions)));
+  });
+  /** @param {string} title @param {() => string} text */
+  const copier = (title, text) => {
+    const button = el('button', { onclick: () => copy(button, text()) }, title);
+    return button;
+  };
+  return el(
+    'div',
+    { class: 'details' },
+    el(
+      'div',
+      { class: 'actions' },
+      el('time', null, precise(line.ns)),
+      el('button', { onclick: () => surround(line) }, 'Show context'),
+      copier('Copy line', () => plain(line.text)),
+      copier('Copy as JSON', () => JSON.stringify(asObject(line), null, 2)),
+      copier('Copy link to line', link),
+    ),
+    el('table', null, ...bodies),
+  );
+}
+
+/** Converts a line to its JSON Lines representation. @param {Line} line */
+export function asObject(line) {
+  const timestamp = `${new Date(line.ms).toISOString().slice(0, 20)}${line.ns.slice(-9)}Z`;
+  const metadata = Object.keys(line.metadata).length ? line.metadata : undefined;
+  return { timestamp, line: line.text, labels: line.stream, metadata };
+}
+
+/** @param {import('./fields.js').Field} field @param {Actions} actions */
+function row(field, actions) {
+  const { name, value, canFilter } = field;
+  /** @param {string} title @param {string} about @param {() => void} onclick */
+  const button = (title, about, onclick) => el('button', { onclick, 'aria-label': `${title} ${about}` }, title);
+  return el(
+    'tr',
+    null,
+    el('th', { scope: 'row' }, name),
+    el('td', null, value || el('i', null, 'empty')),
+    el(
+      'td',
+      { class: 'do' },
+      canFilter && button('Filter for', `${name} ${value}`, () => actions.edit(filterFor(field))),
+      canFilter && button('Filter out', `${name} ${value}`, () => actions.edit(filterOut(field))),
+      canFilter && button('Top values', `of ${name}`, () => actions.top(field)),
+      canFilter && button('Count by', name, () => actions.split(name)),
+      button(actions.columns().includes(columnOf(name)) ? 'Remove column' : 'Add column', name, () =>
+        actions.toggleColumn(columnOf(name)),
+      ),
+    ),
+  );
+}

@@ -1,0 +1,228 @@
+// Shows the result of a log query: its lines, with counts by level or by a field. More lines load on scroll.
+
+import { counting, countLevels, countValues } from '../api/counts.js';
+import { Pager } from '../api/pager.js';
+import { sent } from '../api/query.js';
+import { count, seconds, several, short } from '../charts/numbers.js';
+import { picker, quote, withStage, withStageOnce } from '../query/logql.js';
+import { searched } from '../query/marks.js';
+import { filterFor, levelCondition, toggled } from '../query/refine.js';
+import { announce, el, show } from '../shell/dom.js';
+import { parts, reveal } from '../shell/frame.js';
+import { sidebar } from '../views/sidebar.js';
+import { reach } from '../views/usage.js';
+import { asLabel, fieldName, fieldValue, mostFrequent, stagesFor } from './fields.js';
+import { idOf, isMatch, onlyNew } from './lines.js';
+import { Progress } from './progress.js';
+import { reasons } from './reasons.js';
+
+/** @typedef {import('../api/counts.js').Counts} Counts */
+/** @typedef {import('./lines.js').Line} Line */
+/** @typedef {import('../query/state.js').State} State */
+
+/** Number of lines that are fetched at first: enough for several screens, and still fast. */
+const FIRST = 500;
+
+/** Number of further lines, which are fetched when the last lines become visible. */
+const NEXT = 1000;
+
+/** A query that takes less than this may be repeated to count the values of fields. */
+const CHEAP_MS = 2000;
+
+export class Search {
+  /** @param {import('./list.js').List} list @param {import('../charts/chart.js').Chart} chart @param {import('../query/refine.js').Actions} actions */
+  constructor(list, chart, actions) {
+    this.list = list;
+    this.chart = chart;
+    this.actions = actions;
+    /** The text in the editor, and its LogQL. */
+    this.typed = '';
+    this.query = '';
+    this.span = { from: 0, to: 0 };
+    this.signal = new AbortController().signal;
+    /** @type {'backward' | 'forward'} */
+    this.direction = 'backward';
+    /** Total number of lines counted for the chart, or null while pending. @type {number | null} */
+    this.total = null;
+    this.took = '';
+    this.pager = new Pager('', this.span, this.direction);
+    this.progress = new Progress(this.signal);
+    /** Whether lines are being fetched, or wait for the user after a failure. */
+    this.isLoading = true;
+  }
+
+  /**
+   * Runs the query and returns its explanation.
+   *
+   * @param {string} text LogQL @param {State} state @param {import('../time/time.js').Span} span @param {AbortSignal} signal
+   * @param {() => void} shown called once the lines are displayed
+   */
+  async start(text, state, span, signal, shown) {
+    const begun = performance.now();
+    const direction = state.order === 'oldest' ? 'forward' : 'backward';
+    Object.assign(this, { typed: state.query, query: text, span, signal, direction, total: null });
+    this.pager = new Pager(text, span, direction);
+    this.progress = new Progress(signal);
+    // Count concurrently, so that the lines do not wait for the chart.
+    const levels = countLevels(sent(text, span).text, this.scope(), (counts) => this.chart.set(counts));
+    // If both requests fail, one message is enough.
+    levels.catch(() => {});
+    let isShown = false;
+    await this.load(FIRST, (found) => {
+      this.took = seconds((performance.now() - begun) / 1000);
+      if (isShown && this.list.lines.length) return this.list.append(found);
+      // Reserve the chart's space while the counts are pending.
+      reveal(state.view === 'patterns' ? 'patterns' : 'lines', found.length > 0);
+      show(parts.fields);
+      this.list.set(found, searched(text));
+      isShown = true;
+      if (found.length || !this.pager.hasMore) shown();
+    });
+    announce(parts.summary.textContent ?? '');
+    const { lines } = this.list;
+    const account = this.pager.accounts.join('\nThe next slice of the time range:\n');
+    const linked = state.line && lines.find((line) => idOf(line) === state.line);
+    if (linked) this.list.toggle(linked);
+    if (!lines.length) return this.explain(performance.now() - begun).then(() => account);
+    await this.drawChart(levels, fieldName(state.split));
+    if (!signal.aborted && !parts.fields.hidden) {
+      const search = { query: text, span, signal, actions: this.actions };
+      sidebar(parts.fields, search, lines, performance.now() - begun < CHEAP_MS).catch((error) => {
+        if (!signal.aborted) show(parts.fields, el('p', { class: 'problem' }, error.message));
+      });
+    }
+    return account;
+  }
+
+  scope() {
+    return { span: this.span, width: document.body.clientWidth, progress: this.progress };
+  }
+
+  /** Fetches up to `wanted` lines, and draws those of each slice. @param {number} wanted @param {(lines: Line[]) => void} draw */
+  async load(wanted, draw) {
+    const { pager } = this;
+    this.isLoading = true;
+    let missing = wanted;
+    const loadPage = async (/** @type {AbortSignal} */ signal) => {
+      const lines = await pager.next(missing, signal);
+      // The tenant's limit may fill a page early.
+      missing = pager.cursor ? 0 : missing - lines.length;
+      draw(lines);
+      this.summarize();
+    };
+    await this.progress.repeat('searched', pager.slices, () => missing > 0 && pager.hasMore, loadPage);
+    this.isLoading = false;
+    // Ask for more only from here on: the window was still scrolled as for the old lines, perhaps past the new ones.
+    this.list.plan();
+  }
+
+  /** Tells why there are no lines. @param {number} tookMs */
+  async explain(tookMs) {
+    const { query: text, span, signal } = this;
+    const retention = el('span');
+    parts.end.append(' ', reasons(text, span, tookMs, signal, this.actions), ' ', retention);
+    retention.textContent = await reach(span, signal).catch(() => '');
+  }
+
+  /** @param {Promise<Counts>} levels @param {string} split the field that splits the bars, in place of the level */
+  async drawChart(levels, split) {
+    const { signal } = this;
+    try {
+      const counts = await levels;
+      if (signal.aborted) return;
+      this.total = counts.total;
+      parts.chart.hidden = counts.total === 0;
+      this.summarize();
+      if (split) return await this.drawValues(counts, split);
+      this.chart.set(counts);
+      this.drawLevels(counts);
+    } catch (error) {
+      if (signal.aborted) return;
+      // The lines are useful without the chart.
+      parts.chart.hidden = true;
+      show(parts.levels, split && el('span', { class: 'problem' }, /** @type {Error} */ (error).message));
+    }
+  }
+
+  /** Draws a button with the line count of each level. A click toggles a filter for that level. @param {Counts} counts */
+  drawLevels(counts) {
+    const buttons = counts.parts.map(({ name, colour, lines, values }) => {
+      const condition = values.length > 0 && levelCondition(this.typed, values);
+      const onclick = () => condition && this.actions.edit((text) => toggled(text, condition));
+      const isAlone = condition && this.typed.includes(condition);
+      return el(
+        'button',
+        { class: colour, 'aria-pressed': isAlone, disabled: !condition, onclick },
+        `${name} ${short(lines)}`,
+      );
+    });
+    show(parts.levels, ...buttons);
+  }
+
+  /** Splits the chart by a field, and draws a button for each value. @param {Counts} all @param {string} name */
+  async drawValues(all, name) {
+    const { list, span, signal } = this;
+    const begun = performance.now();
+    // Older lines than the loaded ones may have the field.
+    const stages = stagesFor(list.lines, name) ?? ['| fields'];
+    const { label, stage } = asLabel({ name, stage: '' });
+    const parsed = sent((stage ? [stage] : stages).reduce(withStageOnce, this.query), span).text;
+    const seen = mostFrequent(list.lines.map((line) => fieldValue(line, name)).filter(Boolean));
+    const counts = await countValues(parsed, { name, label }, seen, all, this.scope());
+    this.chart.set(counts);
+    const buttons = counts.parts.map(({ name: title, colour, lines, values: [value] }) => {
+      const onclick = () =>
+        this.actions.edit(filterFor({ name, value, origin: 'line', stage: stages.join(' ').trim() }));
+      const text = [el('span', null, title), ` (${short(lines)})`];
+      return el('button', { class: colour, title, disabled: value === undefined, onclick }, ...text);
+    });
+    const isAbsent = counts.parts.every(({ values }) => !values.length);
+    // The reason must name the field, and not a label that is bound to it.
+    const whole = stage
+      ? withStage(sent(this.query, span).text, `| search ${quote(`${name}:*`)}`)
+      : counting(parsed, name, `${Math.ceil(span.to - span.from)}ms`);
+    const times = stage ? span : { from: span.to, to: span.to };
+    const why = isAbsent && reasons(whole, times, performance.now() - begun, signal);
+    show(parts.levels, ...buttons, why);
+  }
+
+  /** Loads further lines. Called when the last ones are visible. */
+  async more() {
+    const { list, signal } = this;
+    if (!this.pager.hasMore || this.isLoading || signal.aborted) return;
+    parts.end.textContent = `Looking for ${this.beyond()} lines …`;
+    try {
+      // The context of two pages may overlap.
+      await this.load(NEXT, (lines) => list.append(onlyNew(lines, list.lines)));
+    } catch (error) {
+      if (signal.aborted) return;
+      const again = () => {
+        this.isLoading = false;
+        this.more();
+      };
+      show(parts.end, `${/** @type {Error} */ (error).message} `, el('button', { onclick: again }, 'Try again'));
+    }
+  }
+
+  /** Names the lines after the end of the list. */
+  beyond() {
+    return this.direction === 'forward' ? 'newer' : 'older';
+  }
+
+  summarize() {
+    const shown = this.list.lines.filter(isMatch).length;
+    const picked = picker(this.query);
+    const isAll = !this.pager.hasMore && !picked;
+    const total = isAll || this.total === null ? shown : Math.max(shown, this.total);
+    const isPart = !isAll && (!parts.lines.hidden || this.total === null);
+    const which = picked
+      ? picked[0].toUpperCase() + picked.slice(1)
+      : this.direction === 'forward'
+        ? 'Oldest'
+        : 'Newest';
+    const part = isPart ? `${which} ${total > shown ? `${count(shown)} of ` : ''}` : '';
+    parts.summary.textContent = `${shown ? part + several(total, 'line') : `No lines${this.pager.hasMore ? ' so far' : ''}`} · ${this.took}`;
+    const last = isAll ? `No ${this.beyond()} lines in this time range.` : '';
+    parts.end.textContent = shown || this.pager.hasMore ? last : 'No lines match.';
+  }
+}

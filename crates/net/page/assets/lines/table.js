@@ -1,0 +1,95 @@
+// The list as a table: the cells of a line, the head above them, and the choice of columns.
+
+import { el } from '../shell/dom.js';
+import { chooser } from '../shell/popup.js';
+import { fieldsOf, fieldValue, namesIn } from './fields.js';
+import { MESSAGES, SHOWN } from './message.js';
+import { painted, plain } from './paint.js';
+
+/** @typedef {import('./lines.js').Line} Line */
+/** @typedef {{ name: string, width: number }} Column `width` is in characters */
+
+/** The name of the column with the whole line, as in an export. */
+const LINE = 'line';
+
+/** Number of lines from which columns are suggested and measured. */
+const SAMPLE = 200;
+const SUGGESTED_MAX = 6;
+const WIDTH_MAX = 60;
+
+/** @param {Line} line @param {string} name */
+function cellText(line, name) {
+  return name === LINE ? line.text : fieldValue(line, name === columnOf(LINE) ? LINE : name);
+}
+
+/** Returns the column of a field. One that is named like the column of the whole line gets a suffix. @param {string} name */
+export function columnOf(name) {
+  return name === LINE ? `${LINE}_extracted` : name;
+}
+
+/** Gives each column the width that most of its values need. @param {string[]} names @param {Line[]} lines @returns {Column[]} */
+export function measured(names, lines) {
+  const sample = lines.slice(0, SAMPLE);
+  return names.map((name) => {
+    const lengths = sample.map((line) => plain(cellText(line, name)).length).sort((a, b) => a - b);
+    const most = lengths[Math.floor(0.98 * lengths.length)] ?? 0;
+    // The head also has a button.
+    return { name, width: Math.min(WIDTH_MAX, Math.max(name.length + 3, most + 1)) };
+  });
+}
+
+/** @param {HTMLElement} cell @param {Column} column */
+function sized(cell, { width }) {
+  cell.style.flexBasis = `${width}ch`;
+  // Long texts give way first.
+  cell.style.flexShrink = String(width ** 2);
+  return cell;
+}
+
+/** @param {Line} line @param {Column[]} columns @param {string[]} marked @param {boolean} isWhole whether line breaks stay */
+export function cells(line, columns, marked, isWhole) {
+  return columns.map((column) => {
+    const text = cellText(line, column.name);
+    return sized(
+      el('span', { class: 'text cell' }, ...painted(isWhole ? text : oneLine(text), marked, isWhole)),
+      column,
+    );
+  });
+}
+
+/** @param {string} text */
+export function oneLine(text) {
+  return text.replace(/\s*[\r\n]+\s*/g, ' ↵ ');
+}
+
+/** @param {Column[]} columns @param {(name: string) => void} remove */
+export function heads(columns, remove) {
+  const head = (/** @type {Column} */ { name }) => {
+    const button = el('button', { 'aria-label': `Remove column ${name}`, onclick: () => remove(name) }, '×');
+    return el('span', { class: 'text cell', title: name }, name, button);
+  };
+  return [
+    el('time', null, 'time'),
+    el('span', { class: 'level' }, 'level'),
+    ...columns.map((column) => sized(head(column), column)),
+  ];
+}
+
+/** Returns the first columns for some lines: their most common fields, and then their message. @param {Line[]} lines */
+export function suggested(lines) {
+  const sample = lines.slice(0, SAMPLE);
+  const varies = (/** @type {string} */ name) => new Set(sample.map((line) => fieldValue(line, name))).size > 1;
+  const own = new Set(sample.flatMap(fieldsOf).flatMap(({ name, origin }) => (origin === 'stream' ? [] : [name])));
+  const names = namesIn(sample).filter((name) => own.has(name) && !SHOWN.test(name));
+  const message = MESSAGES.find((name) => names.includes(name));
+  const others = names.filter((name) => name !== message && (varies(name) || sample.length === 1));
+  const hasMessage = message && sample.every((line) => fieldValue(line, message));
+  const service = varies('service_name') ? ['service_name'] : [];
+  return [...service, ...others.slice(0, SUGGESTED_MAX).map(columnOf), hasMessage ? message : LINE];
+}
+
+/** Returns the panel that adds a column. @param {Line[]} lines @param {string[]} chosen @param {(name: string) => void} add */
+export function columnChooser(lines, chosen, add) {
+  const names = [...namesIn(lines.slice(0, 5 * SAMPLE)).map(columnOf), LINE].filter((name) => !chosen.includes(name));
+  return chooser('Field', Promise.resolve(names), add, true);
+}

@@ -1,0 +1,78 @@
+// The query and view state. All of it is in the URL, so that a link reproduces the page.
+
+/**
+ * @typedef {object} State
+ * @property {string} query
+ * @property {string} stages LogQL that follows a plain search
+ * @property {string} from
+ * @property {string} to
+ * @property {import('../charts/metric.js').View | 'patterns' | 'usage' | 'rules'} view
+ * @property {string} by the label by which usage is grouped
+ * @property {boolean} live
+ * @property {string} columns the fields of the table, with commas between them; empty for whole lines
+ * @property {'' | 'oldest'} order
+ * @property {string} split the field that splits the chart; empty for the level
+ * @property {string} refresh seconds after which the query runs again; empty for never
+ * @property {string} baseline the lines with which the result is compared: `services`, `before`, or the times `from-to` in
+ *   milliseconds
+ * @property {string} line the line to expand
+ */
+
+/** @type {State} */
+const DEFAULTS = {
+  query: '',
+  stages: '',
+  from: 'now-1h',
+  to: 'now',
+  view: 'lines',
+  by: 'service_name',
+  live: false,
+  columns: '',
+  order: '',
+  split: '',
+  refresh: '',
+  baseline: '',
+  line: '',
+};
+
+/** @type {State['view'][]} */
+const VIEWS = ['bars', 'table', 'patterns', 'usage', 'rules'];
+
+/** The choices for `refresh`. */
+export const REFRESH_SECONDS = ['5', '30', '60', '300'];
+
+/** @param {string} search @returns {State} */
+export function read(search) {
+  const parameters = new URLSearchParams(search);
+  return {
+    query: parameters.get('query') ?? DEFAULTS.query,
+    stages: parameters.get('stages') ?? '',
+    from: parameters.get('from') || DEFAULTS.from,
+    to: parameters.get('to') || DEFAULTS.to,
+    view: VIEWS.find((view) => view === parameters.get('view')) ?? DEFAULTS.view,
+    by: parameters.get('by') ?? DEFAULTS.by,
+    live: parameters.get('live') === '1',
+    columns: parameters.get('columns') ?? '',
+    order: parameters.get('order') === 'oldest' ? 'oldest' : '',
+    split: parameters.get('split') ?? '',
+    refresh: REFRESH_SECONDS.find((seconds) => seconds === parameters.get('refresh')) ?? '',
+    baseline: /^(\d+-\d+|services|before)$/.exec(parameters.get('baseline') ?? '')?.[0] ?? '',
+    line: parameters.get('line') ?? '',
+  };
+}
+
+/** Returns the names of the table's columns. @param {State} state */
+export function columnsOf({ columns }) {
+  return [...new Set(columns.split(',').map((name) => name.trim()))].filter(Boolean);
+}
+
+/** Returns the path and query string for a state. @param {State} state */
+export function write(state) {
+  const parameters = new URLSearchParams();
+  for (const [name, value] of Object.entries(state)) {
+    if (value !== DEFAULTS[/** @type {keyof State} */ (name)])
+      parameters.set(name, value === true ? '1' : String(value));
+  }
+  const search = parameters.toString();
+  return location.pathname + (search && `?${search}`);
+}

@@ -1,0 +1,71 @@
+// Plain search. The server turns it into LogQL; the page only recognizes it and adds terms to it.
+
+import { ask, within } from '../api/api.js';
+import { parts, quote, tokens, unquote, withStage } from './logql.js';
+
+/** The start of a selector, or of an unfinished metric query. Their mistakes are for the server to explain. */
+const SELECTOR = /^[\s(]*\{(?!\s*(?:["\d]|'\w*'?\s*:|\w*\s*:(?!\s*")))|\(\s*\{\s*\w+\s*[=!]|vector\(/;
+const RANGE = /^[\s(]*(\w+_over_time|(bytes_)?rate)\s*\(/;
+/** SQL has some of the same functions, but a star or a column as their argument. */
+const FUNCTION = /^[\s(]*(sum|avg|min|max|count|topk|bottomk)\s*((by|without)\s*\(|\((?!\s*(\*|[A-Za-z_]\w*[).*])))/;
+
+/** Splits a plain search into its selector, if it has one, and its words. @param {string} text */
+export function split(text) {
+  const end = (parts(text)?.close ?? -1) + 1;
+  return { selector: text.slice(0, end).trim(), words: text.slice(end).trim() };
+}
+
+/** Returns whether `text` is meant as words rather than as LogQL. @param {string} text */
+export function isPlain(text) {
+  const { selector, words } = split(text);
+  if (selector) return words !== '' && !/^([|!#[=~}]|\/[/*])/.test(words);
+  const code = text.replace(/^\s*#.*\n/gm, '');
+  return words !== '' && !SELECTOR.test(code) && !RANGE.test(code) && !FUNCTION.test(code);
+}
+
+/**
+ * @param {string} text @param {import('../time/time.js').Span} span @param {AbortSignal} signal
+ * @returns {Promise<{ query: string, warnings: string[] }>}
+ */
+export async function toLogQL(text, span, signal) {
+  const { data, warnings } = await ask('loki/api/v1/search/query', { query: text, ...within(span) }, signal);
+  return { query: data.query, warnings: warnings ?? [] };
+}
+
+/** Reverses `toLogQL`, if the query has just that form. @param {string} query */
+export function toWords(query) {
+  const { selector, words: stages } = split(query);
+  const [bar, stage, text, more] = tokens(stages);
+  if (bar?.text !== '|' || stage?.text !== 'search' || text?.kind !== 'string' || more) return query;
+  const words = unquote(text.text);
+  const search = selector === '{service_name=~".+"}' ? words : `${selector} ${words}`;
+  return isPlain(search) && split(search).words === words ? search : query;
+}
+
+/** Returns the term for a field with exactly this value. @param {string} name @param {string} value */
+export function term(name, value) {
+  if (!value) return `-${name}:*`;
+  return `${name}:=${spelled(value)}`;
+}
+
+/** Quotes a value, if a search needs that. @param {string} value */
+export function spelled(value) {
+  return /^[\w./@-]+$/.test(value) ? value : `"${value.replace(/["\\]/g, '\\$&')}"`;
+}
+
+/** Replaces the words of a plain search. @param {string} text @param {string} words */
+export function withWords(text, words) {
+  return [split(text).selector, words].filter(Boolean).join(' ');
+}
+
+/** Adds words to LogQL. Unlike a label filter, they test every element of an array. @param {string} query @param {string} words */
+export function withSearch(query, words) {
+  return withStage(query, `| search ${quote(words)}`);
+}
+
+/** Adds a term that every line must meet. @param {string} text @param {string} added */
+export function withTerm(text, added) {
+  const { selector, words } = split(text);
+  const outside = words.replace(/"(?:[^"\\]|\\.)*"|\([^()]*\)/g, 'x');
+  return [selector, /\sOR\s/.test(outside) ? `(${words})` : words, added].filter(Boolean).join(' ');
+}

@@ -1,0 +1,196 @@
+// The start page: what is wrong now, and the services and labels that have lines, largest first.
+// On an empty server it offers the example and
+// commands that push a first line, and refreshes as soon as one arrives.
+
+import { rulesLink } from '../alerts/rules.js';
+import { savedSearches } from '../alerts/saved.js';
+import { ask, labelNames, pushExample, within } from '../api/api.js';
+import { bytes, several } from '../charts/numbers.js';
+import { dayUpTo } from '../lines/reasons.js';
+import { quote } from '../query/logql.js';
+import { el, show } from '../shell/dom.js';
+import { reveal } from '../shell/frame.js';
+import { settings } from '../shell/settings.js';
+import { now } from '../time/now.js';
+import { writeTime } from '../time/time.js';
+import { address, command, lokiNotices, shellWord, skaldctl } from './notices.js';
+import { failingServices, firingAlerts } from './trouble.js';
+import { usageLink } from './usage.js';
+
+/** Interval for polling an empty server. */
+const LOOK_MS = 2000;
+
+/** @typedef {import('../time/time.js').Span} Span */
+
+/**
+ * @param {HTMLElement} root
+ * @param {Span} span
+ * @param {object} actions
+ * @param {import('../time/time.js').Range} actions.range the time range as written
+ * @param {(query: string) => void} actions.run
+ * @param {(change: Partial<import('../query/state.js').State>) => void} actions.go
+ * @param {() => void} actions.again
+ * @param {() => void} actions.shown
+ * @param {AbortSignal} signal
+ */
+export async function start(root, span, actions, signal) {
+  show(root, el('p', { class: 'quiet' }, 'Looking for labels …'));
+  reveal('start');
+  const [labels, findings] = await Promise.all([labelNames(span, undefined, signal), lokiNotices(signal)]);
+  const names = labels.filter((name) => !name.startsWith('__'));
+  const saved = savedSearches(actions.range, actions.go, signal);
+  const alerts = firingAlerts(signal);
+  if (!names.length) return nothing(root, span, [alerts, saved, ...findings], actions, signal);
+  const failing = names.includes('service_name') && failingServices(span, actions.run, signal);
+  const order = ['service_name', 'app', 'namespace', 'job', 'host', 'env', 'container', 'level'];
+  const place = (/** @type {string} */ name) => (order.includes(name) ? order.indexOf(name) : order.length);
+  names.sort((a, b) => place(a) - place(b) || a.localeCompare(b));
+  const list = el('div', { class: 'volumes' });
+  const tabs = names.map((name) =>
+    el('button', { 'aria-pressed': false, onclick: () => choose(name) }, name === 'service_name' ? 'Services' : name),
+  );
+
+  /** @param {string} name */
+  async function choose(name) {
+    for (const [at, tab] of tabs.entries()) tab.setAttribute('aria-pressed', String(names[at] === name));
+    const query = `{${name}=~".+"}`;
+    const answer = await ask(
+      'loki/api/v1/index/volume',
+      { query, targetLabels: name, limit: 200, ...within(span) },
+      signal,
+    );
+    /** @type {{ value: string, size: number }[]} */
+    const found = answer.data.result.map(
+      (/** @type {{ metric: Record<string, string>, value: [number, string] }} */ { metric, value }) => ({
+        value: metric[name] ?? '',
+        size: Number(value[1]),
+      }),
+    );
+    found.sort((a, b) => b.size - a.size);
+    const most = found[0]?.size ?? 1;
+    const rows = found.map(({ value, size }) => {
+      const bar = el('span', { class: 'bar' });
+      bar.style.width = `${(100 * size) / most}%`;
+      return el(
+        'li',
+        null,
+        el(
+          'button',
+          { onclick: () => actions.run(`{${name}=${quote(value)}}`) },
+          bar,
+          el('span', { class: 'name' }, value),
+          el('span', { class: 'quiet' }, bytes(size)),
+        ),
+      );
+    });
+    show(
+      list,
+      el('ul', null, ...rows),
+      el(
+        'p',
+        { class: 'quiet' },
+        `${several(found.length, 'value')} of ${name}, by the size of their lines in this time range`,
+      ),
+    );
+    return found;
+  }
+
+  const services = await choose(names[0]).catch((error) => {
+    // Without a tenant or a server, the page has its own remedies.
+    if (signal.aborted || ![400, 429, 500, 504].includes(error.status)) throw error;
+    show(list, el('p', { class: 'problem' }, error.message));
+    return [];
+  });
+  // The line that the banner and this page suggest must not take the example away.
+  const isNew = services.length === 1 && services[0].value === 'hello';
+  const all = el(
+    'button',
+    { class: 'main', onclick: () => actions.run(`{${names[0]}=~".+"}`) },
+    'Show the newest lines of all',
+  );
+  show(
+    root,
+    alerts,
+    failing,
+    saved,
+    el('h2', null, 'Browse by label'),
+    el('div', { class: 'choice tabs', role: 'group', 'aria-label': 'By label' }, ...tabs),
+    list,
+    all,
+    isNew && exampleOffer(actions.go, signal).element,
+    el('p', null, rulesLink()),
+    el('p', null, usageLink()),
+    ...findings,
+  );
+}
+
+/** @param {HTMLElement} root @param {Span} span @param {HTMLElement[]} findings @param {Parameters<typeof start>[2]} actions @param {AbortSignal} signal */
+async function nothing(root, span, findings, actions, signal) {
+  const elsewhere = await lineOutside(span, signal);
+  if (elsewhere) {
+    const day = dayUpTo(elsewhere);
+    const text = el('p', null, `There are some in the day up to ${writeTime(Number(day.to))}.`);
+    const widen = el('button', { class: 'main', onclick: () => actions.go(day) }, 'Go there');
+    return show(root, el('h2', null, 'No lines in this time range'), text, widen, ...findings);
+  }
+  const tenant = settings.tenant && ` -H ${shellWord(`X-Scope-OrgID: ${settings.tenant}`)}`;
+  const line = `curl ${address}/loki/api/v1/push -H 'Content-Type: application/json'${tenant} \\\n  -d '{"streams":[{"stream":{"app":"hello"},"values":[["'$(date +%s%N)'","level=info msg=\\"hello, skald\\""]]}]}'`;
+  const file = `${await skaldctl(signal)} push /var/log`;
+  if (signal.aborted) return;
+  const example = exampleOffer(actions.go, signal);
+  show(
+    root,
+    el('h2', null, 'No lines yet'),
+    ...findings,
+    example.element,
+    el('p', null, 'Or push your own. They appear here by themselves.'),
+    command('One line', line),
+    command('A folder or a file', file),
+    el(
+      'p',
+      { class: 'quiet' },
+      `Agents for Loki push to ${address}/loki/api/v1/push, OpenTelemetry exporters to ${address}/otlp.`,
+    ),
+  );
+  actions.shown();
+  while (!signal.aborted) {
+    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    const recent = { from: span.from, to: now() };
+    const [labels, other] = await Promise.all([
+      labelNames(recent, undefined, signal).catch(() => []),
+      lineOutside(recent, signal),
+    ]);
+    // The example's lines open their own search. If only some were accepted, the reason must stay in view.
+    if ((labels.length || other) && !signal.aborted && !example.wasClicked()) return actions.again();
+  }
+}
+
+/** A button that pushes the example and opens its search. @param {Parameters<typeof start>[2]['go']} go @param {AbortSignal} signal */
+function exampleOffer(go, signal) {
+  const text = 'The example has about 7000 generated lines of a shop whose payments fail. They stay stored.';
+  const problem = el('p', { class: 'problem', role: 'alert' });
+  const button = el('button', { class: 'main', onclick: load }, 'Load an example incident');
+  let wasClicked = false;
+
+  async function load() {
+    wasClicked = true;
+    button.disabled = true;
+    try {
+      await pushExample(signal);
+      if (!signal.aborted) go({ query: 'payment failed', from: 'now-1h', to: 'now' });
+    } catch (error) {
+      show(problem, `The example was not fully stored: ${error instanceof Error ? error.message : error}`);
+      button.disabled = false;
+    }
+  }
+
+  return { element: el('div', null, el('p', null, text), button, problem), wasClicked: () => wasClicked };
+}
+
+/** Returns the time of a line outside an empty range. @param {Span} span @param {AbortSignal} signal @returns {Promise<string | undefined>} */
+async function lineOutside(span, signal) {
+  const parameters = { query: '{service_name=~".+"}', ...within(span) };
+  // The tenant's limits may refuse so wide a selector.
+  const { data } = await ask('loki/api/v1/search/reasons', parameters, signal).catch(() => ({ data: [] }));
+  return data[0]?.timestamp;
+}
