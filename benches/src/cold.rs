@@ -56,9 +56,6 @@ pub(crate) struct Options {
     /// Hours that the lines span, ending now.
     #[arg(long, default_value_t = 24, value_parser = clap::value_parser!(i64).range(1..=168))]
     hours: i64,
-    /// The segment format to write; by default the server chooses.
-    #[arg(long)]
-    segment_format: Option<u32>,
     /// Delay of each request to the bucket while a query is timed.
     #[arg(long, default_value_t = 30)]
     latency_ms: u64,
@@ -124,7 +121,6 @@ fn settings(options: &Options) -> Vec<(&'static str, String)> {
     ];
     let mut settings: Vec<_> = fixed.iter().chain(&RETENTION).map(|&(name, value)| (name, value.to_owned())).collect();
     settings.push(("limits_config.query_timeout", format!("{}s", options.timeout_seconds)));
-    settings.extend(options.segment_format.map(|format| ("compactor.segment_format", format.to_string())));
     settings
 }
 

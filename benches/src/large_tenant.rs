@@ -33,7 +33,7 @@ pub(crate) struct Options {
     /// Windows of two hours to generate.
     #[arg(long, default_value_t = 12)]
     windows: u16,
-    /// Search for identifiers instead. The sections get all their pages, in segment format 2.
+    /// Search for identifiers instead. The sections get all their pages.
     #[arg(long)]
     search: bool,
     /// Bytes of lines in each of those pages. Real ones have 1048576.
@@ -56,7 +56,6 @@ pub(crate) async fn run(options: Options) -> Result<()> {
         ("common.memory_limit", "3GB".to_owned()),
         ("cache.disk.size", "0".to_owned()),
     ];
-    settings.extend(options.search.then(|| ("compactor.segment_format", "2".to_owned())));
     let mut compactor = Process::new(options.skald.clone(), "", &settings)?;
     settings.push(("target", WITHOUT_COMPACTOR.to_owned()));
     let mut reader = Process::new(options.skald, "", &settings)?;

@@ -1,7 +1,7 @@
 //! `cargo xtask release-check`: the checks that take too long for every change, and that every version must pass.
 //!
 //! CI runs one version and the same seeds each time. This rolls a cluster from the last release to this tree's separately
-//! linked roles and back, shows that release a newer segment format, and runs the simulations with seeds that no run has had.
+//! linked roles and back, and runs the simulations with seeds that no run has had.
 
 use std::{
     fs,
@@ -22,9 +22,6 @@ use crate::{
 
 /// The commit of the last release.
 const LAST_RELEASE: &str = "53920e3d";
-
-/// The segment format that the last release does not know, if there is one.
-const NEWER_FORMAT: Option<&str> = None;
 
 /// With these words, a section of the changelog rules out the way back.
 const NO_WAY_BACK: &str = "Going back is not possible";
@@ -74,9 +71,6 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<()> {
     };
     let mut phases = Phases::default();
     phases.run("rollout", || roll(root, options, &last_release.join("skald"), seed));
-    if let Some(format) = NEWER_FORMAT {
-        phases.run("newer format", || show_newer_format(options, &last_release.join("skald"), format));
-    }
     for (test, filter) in SIMULATIONS {
         phases.run(test, || simulate(options, test, filter, seed));
     }
@@ -115,10 +109,6 @@ fn roll(root: &Path, options: &Options, last_release: &Path, seed: u32) -> Resul
     let mut rollout = rollout(options, last_release)?;
     rollout.args(["--seed", &seed.to_string()]).args(may_go_back.then_some("--back"));
     succeed(&mut rollout)
-}
-
-fn show_newer_format(options: &Options, last_release: &Path, format: &str) -> Result<()> {
-    succeed(rollout(options, last_release)?.args(["--newer-format", format]))
 }
 
 /// Builds this tree, and returns the command that replaces the last release with it.

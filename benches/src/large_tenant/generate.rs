@@ -12,7 +12,7 @@ use std::{
 use anyhow::{Context, Result};
 use skald_blob::{BlobStore, MemoryStore};
 use skald_catalog::{Catalog, Change, CommitId, Content, Entry, SHARD_ZERO, WINDOW_NS, keys};
-use skald_model::{CommitVector, DETECTED_LEVEL, Labels, Rows, RowsBuilder, SegmentFormat, TenantId, Timestamp};
+use skald_model::{CommitVector, DETECTED_LEVEL, Labels, Rows, RowsBuilder, TenantId, Timestamp};
 use skald_segment::{Level, ObjectWriter, SectionEntry, SectionKey, WriterOptions};
 
 pub(super) const TENANT: &str = "fake";
@@ -40,8 +40,7 @@ pub(super) async fn fill(directory: &Path, seconds: Range<i64>, page_bytes: Opti
             let (object, entry) = match page_bytes {
                 None => section(&counted_rows(streams, start), start, options)?,
                 Some(page_bytes) => {
-                    let options =
-                        WriterOptions { page_bytes, ..WriterOptions::complete(true).in_format(SegmentFormat::V2) };
+                    let options = WriterOptions { page_bytes, ..WriterOptions::complete(true) };
                     section(&searched_rows(streams, start, number, page_bytes), start, options)?
                 }
             };

@@ -3,7 +3,7 @@
 use std::{iter, sync::LazyLock};
 
 use bytes::Bytes;
-use skald_model::{SegmentFormat, Timestamp};
+use skald_model::Timestamp;
 use skald_segment::{Codec, Column, Columns, WriterOptions, plan_read, verify};
 
 use crate::{
@@ -28,7 +28,7 @@ static OBJECT: LazyLock<Bytes> = LazyLock::new(|| {
         }
     };
     let lines = Vec::from_iter((0..LINES).map(line)).join("\n");
-    let options = WriterOptions { format: SegmentFormat::V2, fields: true, codec: Codec::None, ..Default::default() };
+    let options = WriterOptions { fields: true, codec: Codec::None, ..Default::default() };
     fields::write(&fields::rows_of(lines.as_bytes()), options)
 });
 

@@ -7,8 +7,7 @@ use prost::Message;
 use skald_catalog::{Change, CommitId, DeleteChange, DeleteRequest, Entry, Root, encode_page, encode_seal};
 use skald_http_formats::{logproto, push::PushApi};
 use skald_model::{
-    BatchId, CommitVector, Labels, LogPosition, Rows, RowsBuilder, SegmentFormat, StreamBatchBuilder, TenantId,
-    Timestamp, Writer,
+    BatchId, CommitVector, Labels, LogPosition, Rows, RowsBuilder, StreamBatchBuilder, TenantId, Timestamp, Writer,
 };
 use skald_ring::{Instance, LostLog, Rings, State, encode_tokens};
 use skald_segment::{
@@ -39,7 +38,7 @@ pub fn seeds() -> Vec<Seed> {
     add("syslog", crate::syslog::SEEDS.map(<[u8]>::to_vec).into());
     add("logql", QUERIES.iter().map(|query| query.as_bytes().to_vec()).collect());
     add("wal_record", wal_files());
-    add("segment", [objects(SegmentFormat::V1), objects(SegmentFormat::V2)].concat());
+    add("segment", [FORMAT_1.map(<[u8]>::to_vec).into(), objects()].concat());
     add("shapes", crate::shapes::seeds());
     add("fields", crate::fields::SEEDS.iter().map(|lines| lines.as_bytes().to_vec()).collect());
     add("window_filter", crate::window_filter::seeds());
@@ -197,10 +196,20 @@ fn wal_files() -> Vec<Vec<u8>> {
     out
 }
 
-fn objects(format: SegmentFormat) -> Vec<Vec<u8>> {
-    let options = |codec, page_bytes| WriterOptions { format, codec, page_bytes, ..WriterOptions::default() };
+/// Stored objects of format 1: with several pages, with two sections, folded in two codecs, with filters, and with columns.
+const FORMAT_1: [&[u8]; 6] = [
+    include_bytes!("../../../fuzz/corpus/segment/format-1-02"),
+    include_bytes!("../../../fuzz/corpus/segment/format-1-03"),
+    include_bytes!("../../../fuzz/corpus/segment/format-1-07"),
+    include_bytes!("../../../fuzz/corpus/segment/format-1-08"),
+    include_bytes!("../../../fuzz/corpus/segment/format-1-12"),
+    include_bytes!("../../../crates/core/segment/tests/samples/format-1-uncompressed.seg"),
+];
+
+fn objects() -> Vec<Vec<u8>> {
+    let options = |codec, page_bytes| WriterOptions { codec, page_bytes, ..WriterOptions::default() };
     let mut out: Vec<Vec<u8>> = vec![
-        object(&[], WriterOptions::default().in_format(format)),
+        object(&[], WriterOptions::default()),
         object(&["t"], options(Codec::None, 1 << 20)),
         object(&["t"], options(Codec::None, 100)),
         object(&["t", "u"], options(Codec::None, 1 << 20)),
@@ -213,22 +222,16 @@ fn objects(format: SegmentFormat) -> Vec<Vec<u8>> {
     let directory = directory(&out[3].clone().into());
     out.push(directory.encode());
     out.push(directory.sections[0].encode());
-    if format == SegmentFormat::V1 {
-        // Nothing writes the columns of this format any more.
-        out.push(include_bytes!("../../../crates/core/segment/tests/samples/format-1-uncompressed.seg").to_vec());
-    } else {
-        out.push(columnar(format, TextFilters::None));
-    }
-    out.push(columnar(format, TextFilters::Full));
+    out.extend([TextFilters::None, TextFilters::Full].map(columnar));
     // Sketches with one example: of one hash, and with a HyperLogLog of 514 bytes that has one escaped register.
     out.push([&b"\x01\x037ms\x01"[..], &[7; 8]].concat());
     out.push([&b"\x01\x037ms\x00\x82\x04\x02\x0f"[..], &[0x21; 511], &[40]].concat());
     out
 }
 
-/// An object of structured lines, which format 2 stores as columns. With filters, its rows have trace ids as metadata.
-fn columnar(format: SegmentFormat, text_filters: TextFilters) -> Vec<u8> {
-    let options = WriterOptions { format, codec: Codec::None, fields: true, text_filters, ..WriterOptions::default() };
+/// An object of structured lines, stored as columns. With filters, its rows have trace ids as metadata.
+fn columnar(text_filters: TextFilters) -> Vec<u8> {
+    let options = WriterOptions { codec: Codec::None, fields: true, text_filters, ..WriterOptions::default() };
     let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
     let key = SectionKey { shard: 0, tenant: tenant("t"), window_start: Timestamp(0), window_len: 7_200_000_000_000 };
     writer.begin_section(key, Level::FOLDED, 1, sources()).unwrap();

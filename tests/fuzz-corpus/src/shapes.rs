@@ -5,7 +5,7 @@
 use std::{collections::HashSet, ops::Range};
 
 use bytes::Bytes;
-use skald_model::{Distinct, Labels, LineCondition, LineShape, SegmentFormat, ShapeFields, Timestamp, ValueSink};
+use skald_model::{Distinct, Labels, LineCondition, LineShape, ShapeFields, Timestamp, ValueSink};
 use skald_segment::{
     Codec, Column, ColumnPage, Columns, Directory, Inspect, LineSelection, Lines, Located, Matches, PageRead,
     PageReader, Precision, SectionEntry, SectionIndex, WriterOptions, plan_read,
@@ -22,7 +22,7 @@ pub fn shapes(data: &[u8]) {
     let Some((&count, rest)) = data.split_first() else { return };
     let Some((edits, lines)) = rest.split_at_checked(usize::from(count) % (EDITS_MAX + 1) * EDIT_BYTES) else { return };
     // Without a codec, the head and the checksums can be found in the index, and edits reach the columns' own bytes.
-    let options = WriterOptions { format: SegmentFormat::V2, fields: true, codec: Codec::None, ..Default::default() };
+    let options = WriterOptions { fields: true, codec: Codec::None, ..Default::default() };
     let object =
         edited(&fields::write(&fields::rows_of(lines), options), edits, |column| matches!(column, Column::Payload(_)));
     // A search for a checksum can hit other bytes of the index.

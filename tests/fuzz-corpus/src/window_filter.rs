@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use skald_model::{
-    CommitVector, Labels, LineCondition, RowsBuilder, SegmentFormat, TenantId, Timestamp,
+    CommitVector, Labels, LineCondition, RowsBuilder, TenantId, Timestamp,
     varint::{self, Reader},
 };
 use skald_segment::{
@@ -105,12 +105,7 @@ fn section(number: u64) -> (Bytes, SectionIndex) {
         let metadata = (row < number).then_some(("trace_id", id.as_bytes()));
         rows.push(&labels, Timestamp(row as i64), 0, format!("started {id}").as_bytes(), metadata);
     }
-    let options = WriterOptions {
-        format: SegmentFormat::V2,
-        page_bytes: 2048,
-        text_filters: TextFilters::Full,
-        ..WriterOptions::default()
-    };
+    let options = WriterOptions { page_bytes: 2048, text_filters: TextFilters::Full, ..WriterOptions::default() };
     let key =
         SectionKey { shard: 0, tenant: TenantId::new("fake").unwrap(), window_start: Timestamp(0), window_len: 1000 };
     let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();

@@ -3,8 +3,7 @@
 use std::{collections::BTreeMap, ops::Range, sync::LazyLock};
 
 use bytes::Bytes;
-use rand::{RngExt, SeedableRng, rngs::SmallRng};
-use skald_model::{CommitVector, Labels, LogPosition, Rows, RowsBuilder, SegmentFormat, TenantId, Timestamp, Writer};
+use skald_model::{CommitVector, Labels, LogPosition, Rows, RowsBuilder, TenantId, Timestamp, Writer};
 use skald_segment::{
     Columns, CommitInfo, Directory, Level, ObjectWriter, PageRead, SectionEntry, SectionIndex, SectionKey,
     SegmentError, WriterOptions, plan_read, sort_rows,
@@ -89,11 +88,6 @@ pub(crate) fn columns<'a>(rows: impl IntoIterator<Item = &'a Row>) -> Rows {
     builder.finish()
 }
 
-/// The segment format that `seed` chooses. Each flush and each start of a compactor has its own.
-pub(crate) fn format(seed: u64) -> SegmentFormat {
-    if SmallRng::seed_from_u64(!seed).random() { SegmentFormat::V2 } else { SegmentFormat::V1 }
-}
-
 /// The flushed object of `rows` at a position.
 pub(crate) fn flushed_object(rows: &[Row], position: LogPosition, flush_id: u128) -> (Bytes, Directory) {
     let mut groups: BTreeMap<SectionKey, Vec<Row>> = BTreeMap::new();
@@ -107,8 +101,7 @@ pub(crate) fn flushed_object(rows: &[Row], position: LogPosition, flush_id: u128
         groups.entry(key).or_default().push(*row);
     }
     let sources: CommitVector = [(position.writer.clone(), position.seq)].into_iter().collect();
-    let options = WriterOptions::default().in_format(format(flush_id as u64));
-    let mut object = ObjectWriter::new(Vec::new(), options).expect("memory takes all bytes");
+    let mut object = ObjectWriter::new(Vec::new(), WriterOptions::default()).expect("memory takes all bytes");
     for (key, rows) in groups {
         object.begin_section(key, Level::FLUSHED, flush_id, sources.clone()).expect("memory takes all bytes");
         for batch in sort_rows(vec![columns(&rows)]) {

@@ -20,7 +20,7 @@ use crate::{
     bucket::{Access, Link},
     gossip::{LAG_MAX_MS, Listener},
     peers::compactor_id,
-    removal, rows,
+    removal,
     services::{GatewaySlot, reachable},
     settings::{GATEWAYS, GC_INTERVAL, GRACE, SEAL_AFTER},
     variant::Variant,
@@ -80,7 +80,7 @@ impl World {
         let limits = self.limits.clone();
         let parts = CompactorParts {
             workers: skald_server::Workers::new(1),
-            config: CompactorConfig { segment_format: rows::format(seed), ..self.compactor_config() },
+            config: self.compactor_config(),
             instance_id: compactor_id(i),
             store: Arc::new(access),
             wall_clock: Clock::new(move || time.now_ns() + skew_ns),

@@ -6,11 +6,10 @@ use std::{fs, sync::Arc};
 
 use anyhow::{Context, anyhow, ensure};
 use skald_blob::BlobStore;
-use skald_catalog::{Catalog, GRACE, RootCursor, SHARD_ZERO};
+use skald_catalog::{Catalog, SHARD_ZERO};
 use skald_config::{Backend, Config, Program, StorageConfig, overrides};
 use skald_import::Destination;
 use skald_limits::LimitsTable;
-use skald_model::SegmentFormat;
 use skald_runtime::{Clock, MonotonicClock};
 
 pub(crate) use object::Object;
@@ -77,35 +76,11 @@ pub(crate) fn config(args: &BucketArgs) -> anyhow::Result<Config> {
     Ok(config)
 }
 
-/// Returns the segment format to write. Without a configuration file, it is no newer than the bucket shows to be in use.
-///
-/// # Errors
-/// If the bucket fails.
-pub(crate) async fn segment_format(
-    catalog: &Catalog,
-    args: &BucketArgs,
-    config: &Config,
-) -> anyhow::Result<SegmentFormat> {
-    if args.config_file.is_some() {
-        return Ok(config.compactor.segment_format());
-    }
-    let mut cursor = RootCursor::new(catalog.clone(), MonotonicClock::system(), GRACE);
-    match cursor.refresh().await {
-        Ok(content) => Ok(catalog.latest_format(content).await?),
-        // A repair also works on a lost catalog, and the other commands report the error when they need the catalog.
-        Err(_) => Ok(SegmentFormat::V2),
-    }
-}
-
 /// The cluster with this `store` and `config`, for adding rows to it.
 ///
 /// # Errors
 /// If its overrides cannot be read, or the bucket fails.
-pub(crate) async fn destination(
-    store: Arc<dyn BlobStore>,
-    args: &BucketArgs,
-    config: &Config,
-) -> anyhow::Result<Destination> {
+pub(crate) async fn destination(store: Arc<dyn BlobStore>, config: &Config) -> anyhow::Result<Destination> {
     let file = &config.runtime_config.file;
     let limits = if file.as_os_str().is_empty() {
         LimitsTable::new(config.limits_config.clone())
@@ -116,7 +91,6 @@ pub(crate) async fn destination(
     };
     let catalog = Catalog::new(store, SHARD_ZERO);
     Ok(Destination {
-        segment_format: segment_format(&catalog, args, config).await?,
         periods: catalog.period_record().await?,
         catalog,
         ingesters: None,

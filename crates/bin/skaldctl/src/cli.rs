@@ -356,7 +356,7 @@ mod tests {
             ("bucket verify --tenant a --quick", false),
             ("bucket repair --tenant a", false),
             ("bucket compact --wait --addr http://x:1", true),
-            ("bucket rewrite --format 1 --from now-7d --mb-per-second 5", true),
+            ("bucket rewrite --format 2 --from now-7d --mb-per-second 5", true),
             ("bucket rewrite --mb-per-second 0", false),
             ("bucket rewrite --format 3", false),
             ("catalog inspect", true),

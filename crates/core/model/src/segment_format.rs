@@ -5,14 +5,14 @@ use std::fmt;
 /// The format of a section. `docs/format/` specifies both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SegmentFormat {
-    /// Pages one after the other, with lines as text or as columns.
+    /// Pages one after the other, with lines as text or as columns. It is only read.
     V1 = 1,
     /// Groups of pages in lanes, lines as shapes, and an index in parts.
     V2 = 2,
 }
 
 impl SegmentFormat {
-    /// The format that is written by default.
+    /// The format that is written.
     pub const NEWEST: Self = Self::V2;
 
     /// Returns the format with this number, if this release knows it.

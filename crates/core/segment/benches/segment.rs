@@ -200,7 +200,6 @@ fn cut(object: &Bytes, range: &std::ops::Range<u64>) -> Bytes {
 
 /// Options for folded objects.
 const FOLD: WriterOptions = WriterOptions {
-    format: skald_model::SegmentFormat::NEWEST,
     page_bytes: 1 << 20,
     codec: Codec::Zstd(1),
     keep_arrivals: Arrivals::EqualTimestamps,

@@ -90,7 +90,7 @@ pub enum WriteError {
     /// A line or metadata value is longer than a page can hold.
     #[error("a value of {0} bytes is too long")]
     TooLong(usize),
-    /// A section to copy has another format than the object.
+    /// A section to copy has an older format than the object.
     #[error("a section of another format cannot be copied")]
     OtherFormat,
     /// A codec failed, which happens only when memory runs out.

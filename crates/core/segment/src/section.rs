@@ -314,10 +314,10 @@ impl SectionIndex {
         block.page(self.columnar.partition_point(|&first_row| first_row < page.first_row))
     }
 
-    /// Returns whether the section was flushed in `format`, with `codec` and
+    /// Returns whether the section was flushed in the newest format, with `codec` and
     /// [`WriterOptions::complete(fields)`](crate::WriterOptions::complete), so that a fold would add nothing to it.
-    pub fn is_complete(&self, format: SegmentFormat, codec: Codec, fields: bool) -> bool {
-        self.format == format
+    pub fn is_complete(&self, codec: Codec, fields: bool) -> bool {
+        self.format == SegmentFormat::NEWEST
             && self.settings.as_ref().is_some_and(|settings| settings[..] == adopt::settings_block(codec, fields))
     }
 

@@ -1,8 +1,7 @@
 //! Writes sorted rows as an object, emitting pages as they fill.
 //!
-//! The writer buffers one page, in format 2 the stored pages of one group, and the tables of the sections.
-//! The tables follow all pages, so one read at the end of
-//! the object fetches them together.
+//! The writer buffers one page, the stored pages of one group, and the tables of the sections. The tables follow all
+//! pages, so one read at the end of the object fetches them together.
 
 mod columns;
 pub(crate) mod group;
@@ -88,8 +87,8 @@ pub struct ObjectWriter<W> {
     compressor: Compressor,
     ended: Vec<(SectionEntry, Vec<u8>)>,
     open: Option<OpenSection>,
-    /// The groups of the open section. `None` in format 1.
-    groups: Option<GroupWriter>,
+    /// The groups of the open section.
+    groups: GroupWriter,
     page: RowsAppender,
     page_size: PageSize,
     filters: Option<FilterWriter>,
@@ -119,10 +118,10 @@ impl<W: Write> ObjectWriter<W> {
             compressor: Compressor::new()?,
             ended: Vec::new(),
             open: None,
-            groups: None,
+            groups: GroupWriter::new(Policy::Column, options.page_bytes),
             page: RowsAppender::default(),
             page_size: PageSize::new(options.page_bytes),
-            filters: FilterWriter::new(options.text_filters, options.format),
+            filters: FilterWriter::new(options.text_filters),
             full_text: None,
             cells: options.histogram.then(CellWriter::new),
             extractor: Extractor::default(),
@@ -166,11 +165,11 @@ impl<W: Write> ObjectWriter<W> {
     /// It is listed as `entry`, with new offsets.
     ///
     /// # Errors
-    /// If a folded section has another format than the writer, or the output fails.
+    /// If a folded section has an older format, or the output fails.
     pub fn copy_section(&mut self, mut entry: SectionEntry, data: &[u8], index: &[u8]) -> Result<(), WriteError> {
         debug_assert_eq!(entry.stored_bytes, (data.len() + index.len()) as u64, "the bytes are those of the entry");
         // One section of a folded object tells the format of all.
-        if entry.level != Level::FLUSHED && format_of(index) != Ok(self.options.format) {
+        if entry.level != Level::FLUSHED && format_of(index) != Ok(SegmentFormat::NEWEST) {
             return Err(WriteError::OtherFormat);
         }
         self.end_section()?;
@@ -297,9 +296,7 @@ impl<W: Write> ObjectWriter<W> {
                 }
                 cells.add(rows, at..at + len);
             }
-            if self.options.format == SegmentFormat::V2 {
-                section.row_sums.add(labels, rows, at..at + len);
-            }
+            section.row_sums.add(labels, rows, at..at + len);
             section.count(rows, at..at + len);
             at += len;
         }
@@ -315,9 +312,7 @@ impl<W: Write> ObjectWriter<W> {
 
     fn open(&mut self, section: OpenSection) {
         // Ingesters spare the work, since most of their rows are encoded again within hours.
-        let is_indexed = section.level != Level::FLUSHED
-            && self.options.format == SegmentFormat::V2
-            && self.options.text_filters == TextFilters::Full;
+        let is_indexed = section.level != Level::FLUSHED && self.options.text_filters == TextFilters::Full;
         self.full_text = is_indexed.then(FullTextWriter::default);
         self.open = Some(section);
         self.begin_groups();
@@ -329,19 +324,18 @@ impl<W: Write> ObjectWriter<W> {
             Some(section) if section.level == Level::FLUSHED => Policy::Width,
             _ => Policy::Column,
         };
-        let has_groups = self.options.format == SegmentFormat::V2;
-        self.groups = has_groups.then(|| GroupWriter::new(policy, self.options.page_bytes));
+        self.groups = GroupWriter::new(policy, self.options.page_bytes);
     }
 
     fn group_is_full(&self) -> bool {
-        let Some((groups, section)) = self.groups.as_ref().zip(self.open.as_ref()) else { return false };
-        groups.is_full(section.pages.len(), self.position - section.data_start)
+        let Some(section) = &self.open else { return false };
+        self.groups.is_full(section.pages.len(), self.position - section.data_start)
     }
 
     /// Writes the open group, if there is one.
     fn end_group(&mut self) -> Result<(), WriteError> {
-        let Some((groups, section)) = self.groups.as_mut().zip(self.open.as_mut()) else { return Ok(()) };
-        Ok(groups.end(&mut section.pages, self.position - section.data_start, &mut self.out)?)
+        let Some(section) = &mut self.open else { return Ok(()) };
+        Ok(self.groups.end(&mut section.pages, self.position - section.data_start, &mut self.out)?)
     }
 
     /// Returns whether the open section is flushed with all that a fold would give it.
@@ -363,7 +357,7 @@ impl<W: Write> ObjectWriter<W> {
 
     /// Returns whether the page ends because `range` begins a stream whose lines are stored in another way.
     fn format_changes(&self, labels: &Labels, rows: &Rows, range: Range<usize>) -> bool {
-        self.options.has_columns()
+        self.options.fields
             && self.page.lines.bytes.len() >= FORMAT_PAGE_BYTES
             && range.len() >= FORMAT_ROWS_MIN
             && self.open.as_ref().is_some_and(|section| !section.is_draft)

@@ -87,7 +87,7 @@ impl Config {
         check(!self.compactor.compaction_interval.is_zero(), "compactor.compaction_interval must be greater than 0");
         check(
             self.compactor.segment_format <= SegmentFormat::NEWEST as u32,
-            "compactor.segment_format must be 1 or 2, or 0 for the newest",
+            "compactor.segment_format must be 2, or 0 for the newest",
         );
         let disk_percent = self.compactor.retention_disk_percent;
         check(disk_percent < 100, "compactor.retention_disk_percent must be less than 100");

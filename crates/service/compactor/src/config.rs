@@ -3,7 +3,6 @@
 use std::{path::PathBuf, time::Duration};
 
 use skald_catalog::{FoldPolicy, GRACE, MergePolicy};
-use skald_model::SegmentFormat;
 
 /// Settings of a compactor.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,8 +15,6 @@ pub struct CompactorConfig {
     pub retention_enabled: bool,
     /// Whether structured lines are stored as columns of their fields.
     pub field_columns: bool,
-    /// The format of new sections.
-    pub segment_format: SegmentFormat,
     /// Directory for packs until their upload. If `None`, or if the disk fails, they are buffered in memory, up to
     /// about 60 MB.
     pub directory: Option<PathBuf>,
@@ -65,7 +62,6 @@ impl Default for CompactorConfig {
             merge: MergePolicy::default(),
             retention_enabled: false,
             field_columns: true,
-            segment_format: SegmentFormat::NEWEST,
             directory: None,
             retention_interval: Duration::from_secs(600),
             delete_cancel_period: Duration::from_secs(24 * 3600),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures::future::{join, join_all};
 use skald_catalog::{Root, SHARD_ZERO};
-use skald_model::{SegmentFormat, TimeRange, Timestamp};
+use skald_model::{TimeRange, Timestamp};
 use skald_ring::Instance;
 use skald_runtime::restarting;
 use skald_wire::{RpcError, api::CompactorApi, pb};
@@ -119,11 +119,6 @@ impl JobQueues {
             Ok(total)
         };
         self.detached(run).await
-    }
-
-    /// Returns the segment format that this compactor writes.
-    pub(crate) fn segment_format(&self) -> SegmentFormat {
-        self.context.config.segment_format
     }
 
     /// Counts the sections in `times` by their format.

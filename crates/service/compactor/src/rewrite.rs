@@ -9,9 +9,8 @@
 //! - `pack`, `spool`: encode, buffer and upload the output.
 //!
 //! A task holds in memory the compressed pages of a few slices, one decoded page per input and the read-ahead buffers.
-//! Without a disk it also holds one pack, and with one the open group of segment format 2.
-//! Rows that are compared with other sections are decoded in full, one
-//! slice at a time.
+//! Without a disk it also holds one pack, and with one the open group. Rows that are compared with other sections are
+//! decoded in full, one slice at a time.
 
 mod adopt;
 mod copies;
@@ -107,7 +106,6 @@ impl Rewriter {
             limits,
             directory: config.directory.as_deref().and_then(spool::prepare),
             field_columns: config.field_columns,
-            format: config.segment_format,
         };
         let fitting = usize::try_from(memory.limit() / QUEUE_MEMORY_DIVISOR / TASK_BYTES).unwrap_or(usize::MAX);
         let tasks_max = config.cores.min(fitting).max(1);

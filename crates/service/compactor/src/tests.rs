@@ -36,10 +36,7 @@ use axum::{
 };
 use skald_catalog::LogObject;
 use skald_limits::ChunkEncoding;
-use skald_model::{
-    SegmentFormat::{V1, V2},
-    Writer,
-};
+use skald_model::Writer;
 use skald_segment::Level;
 use tower::ServiceExt;
 
@@ -199,9 +196,8 @@ async fn runs_of_a_window_become_one_and_late_rows_join_it() {
 
 #[tokio::test]
 async fn fields_become_columns_where_that_is_switched_on() {
-    for (format, field_columns) in [(V1, false), (V1, true), (V2, false), (V2, true)] {
+    for field_columns in [false, true] {
         let mut cluster = Cluster::new();
-        cluster.set_format(format);
         cluster.config.field_columns = field_columns;
         let lines: Vec<Line> = (0..50)
             .map(|i| ("t", "x", i, i as u64, format!("level=info took={}ms msg=\"is done\"", i * i * 7919 % 1000)))
@@ -209,7 +205,7 @@ async fn fields_become_columns_where_that_is_switched_on() {
         cluster.flush("a", 1, &lines).await;
         cluster.compactor().run_now().await.unwrap();
         let encodings = cluster.line_encodings().await;
-        assert_eq!(encodings[0].contains("columns"), field_columns && format == V2, "{encodings:?}");
+        assert_eq!(encodings[0].contains("columns"), field_columns, "{encodings:?}");
         let expect = lines.iter().map(|line| format!("t x {} {}", line.2, line.4));
         assert!(cluster.folded().await.concat().into_iter().eq(expect));
     }
@@ -217,9 +213,8 @@ async fn fields_become_columns_where_that_is_switched_on() {
 
 #[tokio::test]
 async fn lines_use_the_tenants_current_codec() {
-    for (format, field_columns) in [(V1, false), (V2, false), (V2, true)] {
+    for field_columns in [false, true] {
         let mut cluster = Cluster::new();
-        cluster.set_format(format);
         cluster.config.field_columns = field_columns;
         fold_with_each_codec(&cluster).await;
     }

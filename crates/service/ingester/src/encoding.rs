@@ -9,7 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use skald_model::{CommitVector, LogPosition, SegmentFormat};
+use skald_model::{CommitVector, LogPosition};
 use skald_segment::{
     Codec, CommitInfo, Directory, Level, ObjectWriter, SectionEntry, SectionKey, WriteError, WriterOptions,
 };
@@ -52,8 +52,6 @@ pub(crate) struct Encoding {
     pub(crate) position: LogPosition,
     /// The run id of its sections.
     pub(crate) run_id: u128,
-    /// The format of the sections that are not copied.
-    pub(crate) format: SegmentFormat,
     /// Whether complete sections store structured lines as columns.
     pub(crate) field_columns: bool,
     pub(crate) bytes_max: u64,
@@ -71,7 +69,7 @@ impl Encoding {
         commit: Option<CommitInfo>,
     ) -> Result<(W, Directory), WriteError> {
         let out = Bounded { out, remaining: self.bytes_max };
-        let mut writer = ObjectWriter::new(out, WriterOptions::complete(self.field_columns).in_format(self.format))?;
+        let mut writer = ObjectWriter::new(out, WriterOptions::complete(self.field_columns))?;
         let sources: CommitVector = [(self.position.writer.clone(), self.position.seq)].into_iter().collect();
         inputs.sort_by(|a, b| a.key().cmp(b.key()));
         for input in inputs {

@@ -36,7 +36,7 @@ use parking_lot::Mutex;
 use skald_config::LimitsHandle;
 use skald_limits::ChunkEncoding;
 use skald_memtable::Memtable;
-use skald_model::{SegmentFormat, TenantId};
+use skald_model::TenantId;
 use skald_retention::Retention;
 use skald_runtime::Clock;
 use skald_segment::Codec;
@@ -57,8 +57,6 @@ use policy::{RESENT_BYTES_MIN, SECTION_BYTES_MIN};
 pub(crate) struct Sections {
     /// See [`crate::Settings::field_columns`].
     pub(crate) field_columns: bool,
-    /// See [`crate::Settings::segment_format`].
-    pub(crate) format: SegmentFormat,
     has_replicas: bool,
     limits: LimitsHandle,
     clock: Clock,
@@ -99,16 +97,9 @@ impl Chains {
 }
 
 impl Sections {
-    pub(crate) fn new(
-        field_columns: bool,
-        format: SegmentFormat,
-        has_replicas: bool,
-        limits: LimitsHandle,
-        clock: Clock,
-    ) -> Self {
+    pub(crate) fn new(field_columns: bool, has_replicas: bool, limits: LimitsHandle, clock: Clock) -> Self {
         Self {
             field_columns,
-            format,
             has_replicas,
             limits,
             clock,

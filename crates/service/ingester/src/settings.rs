@@ -8,7 +8,6 @@ use std::{
 
 use skald_blob::OBJECT_BYTES_MAX;
 use skald_config::IngesterConfig;
-use skald_model::SegmentFormat;
 use skald_wal::{Origin, SyncMode};
 
 /// [Ticks](Settings::tick) between the checks that need another thread, while nothing is written.
@@ -87,8 +86,6 @@ pub struct Settings {
     pub memtable_age: Duration,
     /// Whether structured lines are stored as columns (`compactor.field_columns`).
     pub field_columns: bool,
-    /// The format of flushed and memory sections (`compactor.segment_format`).
-    pub segment_format: SegmentFormat,
     /// Maximum size of an object. A larger memtable is split into several objects.
     pub object_bytes_max: u64,
     /// Size of the memtables in memory above which replay and pushes wait for flushes.
@@ -131,7 +128,6 @@ impl Settings {
             memtable_bytes: config.memtable_size.bytes().max(1),
             memtable_age: age,
             field_columns: true,
-            segment_format: SegmentFormat::NEWEST,
             object_bytes_max: OBJECT_BYTES_MAX,
             frozen_bytes_max: FROZEN_BYTES_MAX,
             disk_full_threshold: config.wal.disk_full_threshold,

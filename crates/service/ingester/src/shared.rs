@@ -97,7 +97,6 @@ impl Shared {
             tables,
             sections: Arc::new(Sections::new(
                 settings.field_columns,
-                settings.segment_format,
                 ring.replication_factor > 1,
                 limits.clone(),
                 integrity.clock.clone(),

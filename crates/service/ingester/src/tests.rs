@@ -37,7 +37,7 @@ use skald_disk::{Disk, RealDisk, SimDisk};
 use skald_gossip::{Gossip, LifecyclerConfig};
 use skald_limits::{Limits, LimitsTable};
 use skald_memory::Memory;
-use skald_model::{CommitVector, Labels, Rows, SegmentFormat, StreamBatchBuilder, Timestamp};
+use skald_model::{CommitVector, Labels, Rows, StreamBatchBuilder, Timestamp};
 use skald_ring::{INGESTER_RING, RingConfig};
 use skald_runtime::{Clock, MonotonicClock};
 use skald_segment::{Columns, Directory, Located, SectionIndex, plan_read};
@@ -75,7 +75,6 @@ struct World {
     limits: Limits,
     memtable_bytes: u64,
     field_columns: bool,
-    format: SegmentFormat,
     object_bytes_max: u64,
     flush_disk: Arc<dyn Disk>,
     frozen_bytes_max: u64,
@@ -113,7 +112,6 @@ impl World {
             limits: Limits { max_global_streams_per_user: 0, ..Limits::default() },
             memtable_bytes: 64 << 20,
             field_columns: true,
-            format: SegmentFormat::NEWEST,
             object_bytes_max: OBJECT_BYTES_MAX,
             flush_disk: Arc::new(RealDisk),
             frozen_bytes_max: 1 << 30,
@@ -155,7 +153,6 @@ impl World {
             memtable_bytes: self.memtable_bytes,
             memtable_age: Duration::from_secs(60),
             field_columns: self.field_columns,
-            segment_format: self.format,
             object_bytes_max: self.object_bytes_max,
             frozen_bytes_max: self.frozen_bytes_max,
             disk_full_threshold: 0.9,

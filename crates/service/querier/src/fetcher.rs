@@ -105,9 +105,7 @@ impl Fetcher {
     /// Returns a fetcher with the same caches, whose tasks never wait for the requests of this one. Rules have one, since
     /// the request of another query may be at the end of a long queue.
     pub(crate) fn with_own_requests(&self) -> Self {
-        let mut own =
-            Self::new(self.bucket.store.clone(), self.cache.clone(), self.memory.limit(), self.workers.clone());
-        own.window_filters.may_exist = self.window_filters.may_exist;
+        let own = Self::new(self.bucket.store.clone(), self.cache.clone(), self.memory.limit(), self.workers.clone());
         let (caches, whole_sections) = (self.caches.clone(), self.whole_sections.clone());
         Self { caches, whole_sections, thresholds: self.thresholds, memory: self.memory.clone(), ..own }
     }

@@ -43,8 +43,6 @@ pub struct QuerierParts<'a> {
     pub schedulers: Schedulers,
     /// Whether lines are hidden once their tenant's retention period is over (`compactor.retention_enabled`).
     pub retention_enabled: bool,
-    /// Whether compactors may write window filters (`compactor.segment_format`).
-    pub has_window_filters: bool,
     /// Maximum number of tasks that compute at once (`querier.max_concurrent`).
     pub max_concurrent: u32,
     /// Memory budget of the process, which queries and tails draw from.
@@ -74,7 +72,6 @@ impl Querier {
         let mut fetcher = Fetcher::new(parts.store, parts.cache, parts.memory.limit(), parts.workers.clone());
         fetcher.thresholds = parts.thresholds;
         fetcher.memory = parts.memory.clone();
-        fetcher.window_filters.may_exist = parts.has_window_filters;
         let executor = Arc::new(Executor {
             id: parts.id,
             health: parts.health,

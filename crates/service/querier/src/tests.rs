@@ -1,24 +1,5 @@
 //! Tests of whole tasks, with fake ingesters and gateways and real segments in an in-memory bucket.
 
-/// Makes an asynchronous function two tests, in which the fakes write each of the segment formats.
-macro_rules! in_both_formats {
-    ($test:ident) => {
-        mod $test {
-            #[tokio::test]
-            async fn format_1() {
-                crate::tests::fakes::FORMAT.set(skald_model::SegmentFormat::V1);
-                super::$test().await;
-            }
-
-            #[tokio::test]
-            async fn format_2() {
-                crate::tests::fakes::FORMAT.set(skald_model::SegmentFormat::V2);
-                super::$test().await;
-            }
-        }
-    };
-}
-
 mod any_bytes;
 mod cancel;
 mod combinations;

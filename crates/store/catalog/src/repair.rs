@@ -9,7 +9,6 @@ mod salvage;
 
 use std::sync::Arc;
 
-use skald_model::SegmentFormat;
 use skald_runtime::Clock;
 
 use crate::{
@@ -30,8 +29,6 @@ pub struct Repair {
     pub spare_replicas: usize,
     /// Whether rewritten sections store structured lines as columns.
     pub field_columns: bool,
-    /// The format of rewritten sections.
-    pub segment_format: SegmentFormat,
 }
 
 /// One step of a plan.

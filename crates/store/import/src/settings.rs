@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
 use skald_catalog::{Catalog, PeriodRecord};
 use skald_limits::{ChunkEncoding, LimitsTable, Period};
 use skald_logql::Matcher;
-use skald_model::{SegmentFormat, TenantId, TimeRange, Timestamp};
+use skald_model::{TenantId, TimeRange, Timestamp};
 use skald_retention::{HeldPeriod, Keep, Retention};
 use skald_runtime::{Clock, MonotonicClock};
 use skald_segment::{Codec, TextFilters, WriterOptions};
@@ -123,8 +123,6 @@ pub struct Destination {
     pub retention_enabled: bool,
     /// `compactor.field_columns`.
     pub field_columns: bool,
-    /// The format of new sections.
-    pub segment_format: SegmentFormat,
     /// Wall clock, for retention and the names of objects.
     pub clock: Clock,
     /// Clock that counts suspension, for following roots.
@@ -137,7 +135,6 @@ impl Destination {
     /// The options with which its compactors write packs.
     pub fn writer_options(&self) -> WriterOptions {
         WriterOptions {
-            format: self.segment_format,
             text_filters: TextFilters::Full,
             histogram: true,
             fields: self.field_columns,

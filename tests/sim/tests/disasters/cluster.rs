@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 use crate::{
     alerting::Alerting,
     client::{Answer, Client, Query},
-    coverage::{CUTOFF, REWRITE},
+    coverage::CUTOFF,
     environment::{Environment, INGESTERS, Role},
     fault::Fault,
     http::Server,
@@ -20,14 +20,13 @@ use crate::{
     process::{Blocking, Process, TICK},
     question::{Kind, Question},
     roles::{Start, Started},
-    scenario::{Formats, Scenario},
+    scenario::Scenario,
     storage::Volume,
 };
 
-/// Average ticks between two pushes, two queries, two delete requests, and two requests to rewrite sections.
+/// Average ticks between two pushes, two queries, and two delete requests.
 const PUSH_TICKS: usize = 15;
 const QUERY_TICKS: usize = 50;
-const REWRITE_TICKS: usize = 200;
 const DELETE_TICKS: usize = 600;
 
 /// With zones, only one tick in this many has load. Rules and the check of progress add their own.
@@ -282,13 +281,6 @@ impl Cluster {
             && let Some(compactor) = self.server(self.any_peer(Role::Compactor))
         {
             self.client.delete_any(&compactor);
-        }
-        if environment.scenario.formats == Formats::Changing
-            && environment.one_in(REWRITE_TICKS)
-            && let Some(compactor) = self.server(self.any_peer(Role::Compactor))
-        {
-            let coverage = environment.coverage.clone();
-            compactor.rewrite(move || coverage.note(REWRITE));
         }
         // A query waits in the scheduler for as long as there is no querier.
         if let Some(question) = self.client.next_question(environment.one_in(QUERY_TICKS))

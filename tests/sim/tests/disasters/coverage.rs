@@ -7,7 +7,6 @@ use prometheus_client::{encoding::text::encode, registry::Registry};
 
 pub(crate) const MEMORY_SECTION_READ: &str = "reads of memory sections";
 pub(crate) const SUMMARY_READ: &str = "reads of summaries";
-pub(crate) const REWRITE: &str = "rewrites in another format";
 pub(crate) const WINDOW_FILTER_READ: &str = "reads of window filters";
 pub(crate) const PUSH_IN_LOOKUP: &str = "pushes during lookups";
 pub(crate) const FLUSH_IN_LOOKUP: &str = "flushes during lookups";

@@ -10,7 +10,7 @@ use std::{
 
 use axum::{
     Router,
-    body::{Body, to_bytes},
+    body::Body,
     http::{Method, Request, StatusCode},
 };
 use futures::StreamExt;
@@ -56,20 +56,6 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Has a compactor rewrite sections of another format, and calls `rewrote` if it has replaced any.
-    pub(crate) fn rewrite(&self, rewrote: impl FnOnce() + Send + 'static) {
-        let request = Request::post("/compactor/rewrite").body(Body::empty()).expect("a valid request");
-        let response = self.routes.clone().oneshot(request);
-        self.process.spawn(async move {
-            let body = response.await.expect("routes do not fail").into_body();
-            let body = to_bytes(body, usize::MAX).await.unwrap_or_default();
-            let answer: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
-            if answer["rewritten"]["sections"].as_u64() > Some(0) {
-                rewrote();
-            }
-        });
-    }
-
     /// Sends a request to a route of Loki's API. It must be awaited in [`Server::process`].
     pub(crate) async fn request(
         &self,

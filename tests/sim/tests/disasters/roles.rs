@@ -20,7 +20,6 @@ use skald_index_gateway::{GatewayConfig, GatewayParts, IndexGateway};
 use skald_ingester::{DiskSpace, Ingester, IngesterParts, Settings};
 use skald_limits::{LimitsTable, Period};
 use skald_memory::Memory;
-use skald_model::SegmentFormat;
 use skald_monitor::{Dependency, Monitor, Work};
 use skald_outliers::{Gateways, Outliers};
 use skald_querier::{Querier, QuerierParts, Schedulers};
@@ -96,7 +95,6 @@ pub(crate) struct Start {
     role: Role,
     incarnation: Incarnation,
     limits: LimitsHandle,
-    format: SegmentFormat,
 }
 
 impl Start {
@@ -104,8 +102,7 @@ impl Start {
         let incarnation = Incarnation { started_ms: environment.gossip.now_ms(), random: environment.random() };
         let coin = environment.one_in(2);
         let limits = environment.scenario.limits(coin);
-        let format = environment.scenario.format(coin);
-        Self { environment, role, incarnation, format, limits: LimitsHandle::new(LimitsTable::new(limits)) }
+        Self { environment, role, incarnation, limits: LimitsHandle::new(LimitsTable::new(limits)) }
     }
 
     pub(crate) async fn distributor(self) -> Result<Started> {
@@ -138,7 +135,6 @@ impl Start {
         let settings = Settings {
             flush_dir: folder.path().join("flush"),
             marker: folder.path().join("marker"),
-            segment_format: self.format,
             // As in the chart.
             unregister_on_shutdown: false,
             ..Settings::from_config(&config, Path::new(WAL_DIR))
@@ -205,7 +201,6 @@ impl Start {
             config: CompactorConfig {
                 policy: FoldPolicy { fold_age: MEMTABLE_AGE, ..FoldPolicy::default() },
                 merge: environment.scenario.merge_policy(),
-                segment_format: self.format,
                 retention_enabled: true,
                 retention_interval: GRACE / 2,
                 delete_cancel_period: GRACE / 2,
@@ -252,7 +247,6 @@ impl Start {
         let gateway_outliers = self.gateway_outliers();
         health::follow(monitor.clone(), Dependency::IndexGateways, gateway_outliers.clone());
         let querier = Querier::start(QuerierParts {
-            has_window_filters: true,
             id: self.role.id(),
             health: monitor.as_ref().map_or_else(|| self.health(), |monitor| monitor.health(Work::Tasks)),
             cluster: skald_querier::Cluster {

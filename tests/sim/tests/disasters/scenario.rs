@@ -5,7 +5,6 @@ use std::time::Duration;
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use skald_catalog::MergePolicy;
 use skald_limits::{ByteSize, DemoteLabels, Limits, Period, StreamRetention};
-use skald_model::SegmentFormat;
 use skald_querier::{FetchThresholds, StoreCost};
 
 use crate::line::{Label, Line};
@@ -42,14 +41,6 @@ pub(crate) enum Demotion {
     Sometimes,
 }
 
-/// The segment formats that ingesters and compactors write.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Formats {
-    Only(SegmentFormat),
-    /// Each start of a process decides anew, and an operator has the compactors rewrite sections.
-    Changing,
-}
-
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scenario {
     pub(crate) replication_factor: usize,
@@ -77,7 +68,6 @@ pub(crate) struct Scenario {
     pub(crate) splits_queries: bool,
     /// The age from which a range may be answered without the ingesters.
     pub(crate) history_age: Option<Duration>,
-    pub(crate) formats: Formats,
     pub(crate) thresholds: FetchThresholds,
 }
 
@@ -93,7 +83,7 @@ impl Scenario {
         Self { replication_factor, peers: 1, has_size_limit: false, ..Self::for_faults(seed) }
     }
 
-    /// A scenario with the results cache. Most have neither deletes nor format 1, which both turn sums off.
+    /// A scenario with the results cache. Most have no deletes, which turn sums off.
     pub(crate) fn for_refreshes(seed: u64) -> Self {
         Self {
             rules: 0,
@@ -102,7 +92,6 @@ impl Scenario {
             has_bursts: false,
             caches_results: true,
             splits_queries: true,
-            formats: Formats::Only(if seed % 8 == 3 { SegmentFormat::V1 } else { SegmentFormat::V2 }),
             ..Self::for_disaster(seed, if seed.is_multiple_of(3) { 1 } else { 3 })
         }
     }
@@ -144,8 +133,6 @@ impl Scenario {
             has_many_sections: rng.random(),
             caches_results: rng.random_ratio(2, 3),
             splits_queries: rng.random(),
-            formats: [Formats::Only(SegmentFormat::V2), Formats::Changing, Formats::Only(SegmentFormat::V1)]
-                [rng.random_range(0..3)],
             thresholds: any_thresholds(&mut rng),
         }
     }
@@ -174,15 +161,6 @@ impl Scenario {
             retention_size: ByteSize(if self.has_size_limit { RETENTION_SIZE } else { 0 }),
             demote_labels: DemoteLabels { names, ..DemoteLabels::default() },
             ..defaults
-        }
-    }
-
-    /// The segment format of a process. `coin` decides what differs between its starts.
-    pub(crate) fn format(&self, coin: bool) -> SegmentFormat {
-        match self.formats {
-            Formats::Only(format) => format,
-            Formats::Changing if coin => SegmentFormat::V2,
-            Formats::Changing => SegmentFormat::V1,
         }
     }
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 use anyhow::Result;
 
 use crate::{
-    coverage::{CUTOFF, Counts, MEMORY_SECTION_READ, METRICS, REWRITE, SUMMARY_READ, WINDOW_FILTER_READ},
+    coverage::{CUTOFF, Counts, MEMORY_SECTION_READ, METRICS, SUMMARY_READ, WINDOW_FILTER_READ},
     disaster::Disaster,
     environment::Environment,
     history, partition,
@@ -30,8 +30,7 @@ fn one_replica_answers_in_full_or_says_why_not() {
 fn faults_cost_no_line_and_show_no_hidden_one() {
     let Some(counts) = run_all(skald_effort::seeds(FAULT_HISTORIES), history::with_faults) else { return };
     let kinds = Kind::all(&Environment::new(0, Scenario::for_faults(0))).map(Kind::name);
-    let mechanisms =
-        METRICS.into_iter().chain([MEMORY_SECTION_READ, SUMMARY_READ, WINDOW_FILTER_READ, CUTOFF, REWRITE]);
+    let mechanisms = METRICS.into_iter().chain([MEMORY_SECTION_READ, SUMMARY_READ, WINDOW_FILTER_READ, CUTOFF]);
     let expected = mechanisms.chain(kinds.iter().map(String::as_str));
     let unreached = Vec::from_iter(expected.filter(|event| counts.get(*event).is_none_or(|count| *count == 0)));
     assert!(unreached.is_empty(), "no history reaches {unreached:?}");

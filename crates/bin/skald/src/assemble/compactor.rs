@@ -50,7 +50,6 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             interval,
             retention_enabled: settings.retention_enabled,
             field_columns: settings.field_columns,
-            segment_format: settings.segment_format(),
             directory: Some(shared.config.common.path_prefix.join("compactor")),
             delete_cancel_period: settings.delete_request_cancel_period.0,
             delete_settle: shared.config.ingester.memtable_age.0 + SETTLE_MARGIN,

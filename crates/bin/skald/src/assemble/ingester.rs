@@ -51,7 +51,6 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         settings: Settings {
             cluster_label: shared.config.memberlist.cluster_label.clone(),
             field_columns: shared.config.compactor.field_columns,
-            segment_format: shared.config.compactor.segment_format(),
             bucket: bucket_kind(&shared.config.storage_config),
             origin: Origin {
                 created_ms: created_ms(&config.wal.dir),

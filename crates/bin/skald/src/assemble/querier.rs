@@ -4,7 +4,6 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
 use skald_config::Role;
-use skald_model::SegmentFormat;
 use skald_monitor::{Dependency, Work};
 use skald_querier::{Cluster, FetchThresholds, Laggards, Querier, QuerierParts, StoreCost, TenantLists};
 use tokio_util::sync::CancellationToken;
@@ -52,7 +51,6 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
                 Arc::new(move || schedulers::for_querier(&shared))
             },
             retention_enabled: config.compactor.retention_enabled,
-            has_window_filters: config.compactor.segment_format() >= SegmentFormat::V2,
             max_concurrent: config.querier.max_concurrent,
             memory: shared.memory.clone(),
             // Never cancelled: the drain step stops the service.

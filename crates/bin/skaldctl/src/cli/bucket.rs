@@ -45,7 +45,7 @@ pub(crate) enum BucketCommand {
     Dismiss(DismissArgs),
     /// Make a compactor (--addr) compact now: fold the flushed objects, and merge the results
     Compact(CompactArgs),
-    /// Make a compactor (--addr) rewrite older days in its configured segment format; can be stopped and resumed. Exits
+    /// Make a compactor (--addr) rewrite older days in the newest segment format; can be stopped and resumed. Exits
     /// with 1 if sections of another format are left
     Rewrite(RewriteArgs),
 }
@@ -99,7 +99,7 @@ pub(crate) struct RewriteArgs {
     /// Only count the sections of another format
     #[arg(long)]
     pub(crate) check: bool,
-    /// Fail unless the compactor writes this format (compactor.segment_format)
+    /// Fail unless the compactor writes this format
     #[arg(long, value_name = "1|2", value_parser = clap::value_parser!(u8).range(1..=2))]
     pub(crate) format: Option<u8>,
     /// Only sections with lines from this time on, for example 2024-01-31 or now-7d

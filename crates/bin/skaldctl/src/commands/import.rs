@@ -129,7 +129,7 @@ async fn destination(args: &ImportLokiArgs, config: &Config) -> anyhow::Result<D
         Err(_) if args.dry_run && !args.bucket.is_given() => Arc::new(MemoryStore::new()),
         opened => opened.context("Skald's bucket (see --config.file and --folder)")?,
     };
-    bucket::destination(store, &args.bucket, config).await
+    bucket::destination(store, config).await
 }
 
 /// Limits the C library's allocator to two arenas, one for each stage that computes.

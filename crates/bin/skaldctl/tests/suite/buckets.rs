@@ -207,7 +207,7 @@ fn progress(rewritten: u64, left: u64, unfolded: u64) -> &'static str {
     let amount = |sections: u64| format!(r#"{{"sections":{sections},"stored_bytes":{}}}"#, sections * 100_000);
     let [done, left, unfolded, unreadable, rewritten] = [7, left, unfolded, 0, rewritten].map(amount);
     let counts = format!(r#""done":{done},"left":{left},"unfolded":{unfolded},"unreadable":{unreadable}"#);
-    format!(r#"{{"format":1,{counts},"rewritten":{rewritten},"is_lost":false}}"#).leak()
+    format!(r#"{{"format":2,{counts},"rewritten":{rewritten},"is_lost":false}}"#).leak()
 }
 
 #[tokio::test]
@@ -215,10 +215,10 @@ async fn rewrite_keeps_its_rate_and_folds_the_rest() {
     let answers = [(200, progress(3, 1, 1)), (200, progress(0, 1, 1)), (204, ""), (200, progress(1, 0, 0))];
     let server = Server::start(answers).await;
     let began = std::time::Instant::now();
-    let run = server.run(&["bucket", "rewrite", "--format", "1", "--mb-per-second", "1"], b"").await;
-    assert!(run.code == Some(0) && run.stdout == "in segment format 1: 7 sections (700.0 kB)\n", "{run:?}");
+    let run = server.run(&["bucket", "rewrite", "--format", "2", "--mb-per-second", "1"], b"").await;
+    assert!(run.code == Some(0) && run.stdout == "in segment format 2: 7 sections (700.0 kB)\n", "{run:?}");
     assert!(began.elapsed().as_millis() >= 300);
-    let step = "/compactor/rewrite?format=1";
+    let step = "/compactor/rewrite?format=2";
     assert!(server.received().iter().map(|request| &request.uri).eq([step, step, "/compactor/run", step]));
 }
 
@@ -230,5 +230,5 @@ async fn rewrite_fails_while_sections_are_left() {
     assert!(run.code == Some(1) && run.stdout.contains("in another format: 2 sections"), "{run:?}");
     assert_eq!(server.run(&["bucket", "rewrite", "--check"], b"").await.code, Some(0));
     let run = server.run(&["bucket", "rewrite"], b"").await;
-    assert!(run.code == Some(1) && run.stderr.contains("the same compactor.segment_format"), "{run:?}");
+    assert!(run.code == Some(1) && run.stderr.contains("still write format 1"), "{run:?}");
 }

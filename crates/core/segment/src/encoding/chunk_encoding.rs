@@ -12,7 +12,7 @@ pub(crate) mod typed;
 
 use bytes::Bytes;
 use skald_model::{
-    ColumnBuilder, LineColumn, SegmentFormat,
+    ColumnBuilder, LineColumn,
     varint::{self, Reader},
 };
 
@@ -118,16 +118,14 @@ fn take_ends(reader: &mut Reader<'_>, rows: usize, constant: Option<u32>) -> Res
 
 /// Encodes byte strings: as a dictionary if few are distinct, otherwise by their type if they have one. Returns the
 /// encoding and the range of the values.
-pub(crate) fn put_values(out: &mut Vec<u8>, values: &ColumnBuilder, format: SegmentFormat) -> (u8, Option<ValueRange>) {
+pub(crate) fn put_values(out: &mut Vec<u8>, values: &ColumnBuilder) -> (u8, Option<ValueRange>) {
     if let Some(distinct) = put_dictionary(out, values) {
-        return (DICTIONARY, ValueRange::of(distinct.into_iter(), format));
+        return (DICTIONARY, ValueRange::of(distinct.into_iter()));
     }
-    if format == SegmentFormat::V2
-        && let Some(distinct) = put_large_dictionary(out, values)
-    {
-        return (LARGE_DICTIONARY, ValueRange::of(distinct.into_iter(), format));
+    if let Some(distinct) = put_large_dictionary(out, values) {
+        return (LARGE_DICTIONARY, ValueRange::of(distinct.into_iter()));
     }
-    (put_each(out, values), ValueRange::of(each_value(values), format))
+    (put_each(out, values), ValueRange::of(each_value(values)))
 }
 
 /// Encodes each of the values into the empty `out`, by their type if they have one. Returns the encoding.
@@ -249,14 +247,13 @@ mod tests {
         let many: Vec<&str> = owned.iter().map(String::as_str).collect();
         let words: Vec<String> = (0..500).map(|i| format!("user {i}")).collect();
         let words: Vec<&str> = words.iter().map(String::as_str).chain([""]).collect();
-        for (texts, format, encoding) in [
-            (few, SegmentFormat::V1, DICTIONARY),
-            (vec!["one"; 9], SegmentFormat::V1, DICTIONARY),
-            (vec!["a", "b"], SegmentFormat::V1, PLAIN),
-            (many.repeat(3), SegmentFormat::V1, typed::HEX),
-            (many.repeat(3), SegmentFormat::V2, LARGE_DICTIONARY),
-            (words.repeat(2), SegmentFormat::V2, LARGE_DICTIONARY),
-            (many, SegmentFormat::V2, typed::HEX),
+        for (texts, encoding) in [
+            (few, DICTIONARY),
+            (vec!["one"; 9], DICTIONARY),
+            (vec!["a", "b"], PLAIN),
+            (many.repeat(3), LARGE_DICTIONARY),
+            (words.repeat(2), LARGE_DICTIONARY),
+            (many, typed::HEX),
         ] {
             let mut values = ColumnBuilder::default();
             for text in &texts {
@@ -264,7 +261,7 @@ mod tests {
                 values.ends.push(values.bytes.len() as u32);
             }
             let mut out = Vec::new();
-            assert_eq!(put_values(&mut out, &values, format).0, encoding);
+            assert_eq!(put_values(&mut out, &values).0, encoding);
             let again = take_values(encoding, &out.into(), texts.len()).unwrap();
             assert!(again.iter().eq(texts.iter().map(|t| t.as_bytes())));
         }

@@ -2,12 +2,9 @@
 
 use std::sync::Arc;
 
-use skald_model::{RowSums, SegmentFormat};
+use skald_model::RowSums;
 
-use super::{
-    FILTERS, FULL_TEXT, HISTOGRAM, PAGES, ROW_SUMS, SETTINGS, SKETCHES, STREAMS, VALUE_FILTERS, VERBATIM,
-    format1_pages, format1_streams::encode_streams, streams, tables,
-};
+use super::{FILTERS, FULL_TEXT, HISTOGRAM, ROW_SUMS, SETTINGS, SKETCHES, VALUE_FILTERS, VERBATIM, streams, tables};
 use crate::{
     encoding::{
         blocks,
@@ -20,8 +17,7 @@ use crate::{
 
 /// The contents of an index region.
 pub(crate) struct Tables<'a> {
-    pub(crate) format: SegmentFormat,
-    /// The number of pages up to the end of each group. Empty in format 1.
+    /// The number of pages up to the end of each group.
     pub(crate) group_ends: &'a [usize],
     pub(crate) streams: &'a [StreamMeta],
     pub(crate) keys: &'a [Arc<str>],
@@ -41,15 +37,7 @@ pub(crate) fn encode_index(
     codec: Codec,
     compressor: &mut Compressor,
 ) -> Result<Vec<u8>, WriteError> {
-    let mut blocks = match tables.format {
-        SegmentFormat::V1 => {
-            vec![
-                block(STREAMS, |out| encode_streams(out, tables.streams)),
-                block(PAGES, |out| format1_pages::encode_pages(out, tables.keys, tables.pages)),
-            ]
-        }
-        SegmentFormat::V2 => tables::encode(tables.keys, tables.pages, tables.group_ends),
-    };
+    let mut blocks = tables::encode(tables.keys, tables.pages, tables.group_ends);
     if let Some(filters) = tables.filters {
         blocks.push(block(FILTERS, |out| filters.encode(out)));
         if filters.value_bytes() > 0 {
@@ -68,12 +56,10 @@ pub(crate) fn encode_index(
     if tables.is_verbatim {
         blocks.push((VERBATIM, vec![1]));
     }
-    if tables.format == SegmentFormat::V2 {
-        blocks.push((ROW_SUMS, tables.row_sums.encode()));
-        blocks.extend(tables.full_text.map(|index| block(FULL_TEXT, |out| index.encode(out))));
-        // The parts that are loaded by need come last, so that the rest is one range.
-        blocks.extend(streams::encode(tables.streams));
-    }
+    blocks.push((ROW_SUMS, tables.row_sums.encode()));
+    blocks.extend(tables.full_text.map(|index| block(FULL_TEXT, |out| index.encode(out))));
+    // The parts that are loaded by need come last, so that the rest is one range.
+    blocks.extend(streams::encode(tables.streams));
     blocks::encode(&blocks, codec, compressor)
 }
 

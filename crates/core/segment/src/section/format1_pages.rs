@@ -1,12 +1,9 @@
-//! The page table: the statistics of each page of a section, and the lengths of its chunks.
+//! The page table of format 1: the statistics of each page of a section, and the lengths of its chunks.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use skald_model::{
-    Timestamp,
-    varint::{self, Reader},
-};
+use skald_model::{Timestamp, varint::Reader};
 
 use crate::{
     encoding::{
@@ -17,39 +14,7 @@ use crate::{
     object::page::{Chunk, Column, PageMeta},
 };
 
-/// Appends the names of the metadata keys, then the pages.
-pub(crate) fn encode_pages(out: &mut Vec<u8>, keys: &[Arc<str>], pages: &[PageMeta]) {
-    varint::put_u64(out, keys.len() as u64);
-    keys.iter().for_each(|key| varint::put_bytes(out, key.as_bytes()));
-    varint::put_u64(out, pages.len() as u64);
-    let mut last_tmin = 0i64;
-    let mut last_stream = 0u32;
-    for page in pages {
-        varint::put_u64(out, page.rows.into());
-        varint::put_i64(out, page.tmin.0.wrapping_sub(last_tmin));
-        varint::put_u64(out, page.tmax.0.wrapping_sub(page.tmin.0) as u64);
-        varint::put_u64(out, (page.first_stream - last_stream).into());
-        varint::put_u64(out, (page.last_stream - page.first_stream).into());
-        out.push(page.encoding);
-        varint::put_u64(out, page.line_bytes);
-        varint::put_u64(out, page.chunks.len() as u64);
-        for chunk in &page.chunks {
-            varint::put_u64(out, chunk.column.code());
-            out.push(chunk.encoding);
-            out.push(chunk.codec);
-            varint::put_u64(out, chunk.stored_len);
-            varint::put_u64(out, chunk.raw_len);
-            out.extend_from_slice(&chunk.crc.to_le_bytes());
-            if matches!(chunk.column, Column::Metadata(_)) {
-                range::put(out, chunk.range);
-            }
-        }
-        last_tmin = page.tmin.0;
-        last_stream = page.last_stream;
-    }
-}
-
-/// Decodes the output of [`encode_pages`].
+/// Decodes the names of the metadata keys, and the pages.
 pub(crate) fn decode_pages(bytes: &[u8]) -> Result<(Vec<Arc<str>>, Vec<PageMeta>), Fault> {
     pages(&mut Reader::new(bytes)).ok_or(Fault::Malformed("page table"))
 }

@@ -6,22 +6,13 @@ use skald_model::varint::Reader;
 use crate::{
     error::Fault,
     indexes::streams::{
-        StreamMeta, Streams,
+        Streams,
         codes::{Codes, Origin},
         dictionary::{Dictionary, SchemaLabel},
-        numbering::Numbering,
     },
 };
 
-/// Appends the table.
-pub(crate) fn encode_streams(out: &mut Vec<u8>, streams: &[StreamMeta]) {
-    let mut numbering = Numbering::default();
-    let (codes, _) = numbering.add(streams);
-    numbering.put(out, |slot| slot.name.into());
-    codes.encode(out, numbering.names.list.len(), &numbering.schemas, Origin::default());
-}
-
-/// Decodes the output of [`encode_streams`].
+/// Decodes the table.
 pub(crate) fn decode_streams(bytes: &Bytes) -> Result<Streams, Fault> {
     let malformed = Fault::Malformed("streams table");
     let reader = &mut Reader::new(bytes);

@@ -117,12 +117,11 @@ impl StreamIndex {
     /// Decompresses the local texts of the block `number`. Otherwise each table does so when it first needs them.
     ///
     /// # Errors
-    /// If they are corrupt.
+    /// If its labels exceed the limit of readers.
     pub fn unpack(&self, number: usize, block: &mut StreamBlock) -> Result<(), SegmentError> {
-        let fail = |fault| self.fail(fault, &self.blocks[number].0);
-        block.unpack().map_err(fail)?;
+        block.unpack();
         let is_within_limit = block.label_bytes(&self.root.dictionary.schemas) <= LABEL_BYTES_MAX;
-        if is_within_limit { Ok(()) } else { Err(fail(TOO_MANY_LABEL_BYTES)) }
+        if is_within_limit { Ok(()) } else { Err(self.fail(TOO_MANY_LABEL_BYTES, &self.blocks[number].0)) }
     }
 
     /// Returns the table that has only these `blocks`, each given with its number.
@@ -179,12 +178,7 @@ impl StreamIndex {
         });
         let codes = codes.ok_or(Fault::Malformed("codes of streams"))?;
         let texts = of_texts.as_ref().map(|header| header.block(stored, of_codes.range.start)).transpose()?;
-        match &texts {
-            Some(texts) => texts.verify()?,
-            None if codes.local_texts > 0 => return Err(Fault::Malformed("texts of streams are missing")),
-            None => {}
-        }
-        Ok(StreamBlock::new(codes, texts))
+        StreamBlock::decode(codes, texts)
     }
 
     fn block_part(&self, number: usize) -> IndexPart {

@@ -5,10 +5,10 @@ use std::{
     sync::Arc,
 };
 
-use skald_model::{Labels, Rows, SERVICE_NAME_LABEL, SegmentFormat, TimeSet, Timestamp};
+use skald_model::{Labels, Rows, SERVICE_NAME_LABEL, TimeSet, Timestamp};
 
 use super::{
-    HEADER, HOURS, MAGIC, MINUTES, Resolution, STREAMS, Summary,
+    HEADER, HOURS, MAGIC, MINUTES, Resolution, Summary,
     header::{Header, SectionSpan},
 };
 use crate::{
@@ -21,7 +21,7 @@ use crate::{
         histogram::{Histogram, HistogramCell, encode_groups},
         streams::{StreamMeta, Streams},
     },
-    section::{SectionIndex, format1_streams::encode_streams, streams as stream_index},
+    section::{SectionIndex, streams as stream_index},
 };
 
 /// With more cells by service and minute, that histogram is left out. They take about 2 MB in the object.
@@ -152,25 +152,18 @@ impl SummaryBuilder {
         self.streams.len()
     }
 
-    /// Encodes the object, with its streams in the form of `format`.
+    /// Encodes the object.
     ///
     /// # Errors
     /// If compression fails.
-    pub fn finish(mut self, format: SegmentFormat) -> Result<Vec<u8>, WriteError> {
+    pub fn finish(mut self) -> Result<Vec<u8>, WriteError> {
         self.sections.sort_unstable();
         let metadata_keys = self.metadata_keys.into_iter().collect();
         let header = Header { sections: self.sections, inexact: self.inexact, metadata_keys };
         let (streams, hours): (Vec<StreamMeta>, Vec<Cells>) = self.streams.into_values().unzip();
         let hours = encode_groups(&self.levels, None, hours.into_iter().map(|cells| cells.0.into_iter()));
         let mut contents = vec![(HEADER, header.encode())];
-        match format {
-            SegmentFormat::V1 => {
-                let mut table = Vec::new();
-                encode_streams(&mut table, &streams);
-                contents.push((STREAMS, table));
-            }
-            SegmentFormat::V2 => contents.extend(stream_index::encode(&streams)),
-        }
+        contents.extend(stream_index::encode(&streams));
         contents.push((HOURS, hours));
         if let Some(mut services) = self.services {
             let groups: Vec<_> = streams.chunk_by(|a, b| service_of(&a.labels) == service_of(&b.labels)).collect();

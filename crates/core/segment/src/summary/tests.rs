@@ -1,9 +1,12 @@
-use skald_model::{CommitVector, Labels, RowsBuilder, SegmentFormat, TenantId};
+use skald_model::{CommitVector, Labels, RowsBuilder, TenantId};
 
 use super::*;
 use crate::{Level, ObjectWriter, SectionIndex, SectionKey, WriterOptions};
 
 const MINUTE: i64 = Histogram::INTERVAL_NS;
+
+/// A summary of four sections, with the streams table of segment format 1.
+const FORMAT_1: &[u8] = include_bytes!("../../tests/samples/summary-v1.sum");
 
 /// Service, pod, timestamp and level of a line of four bytes.
 type Line = (&'static str, &'static str, i64, &'static [u8]);
@@ -31,10 +34,8 @@ fn add(builder: &mut SummaryBuilder, object: &str, lines: &[Line], histogram: bo
     }
 }
 
-const FORMATS: [SegmentFormat; 2] = [SegmentFormat::V1, SegmentFormat::V2];
-
-fn finish(builder: SummaryBuilder, format: SegmentFormat) -> Summary {
-    Summary::decode(&builder.finish(format).unwrap().into()).unwrap()
+fn finish(builder: SummaryBuilder) -> Summary {
+    Summary::decode(&builder.finish().unwrap().into()).unwrap()
 }
 
 /// Each cell as `group minute level rows bytes`.
@@ -54,15 +55,15 @@ fn cells(summary: &Summary, resolution: Resolution) -> Vec<String> {
 fn histograms_rows_and_earlier_summaries_add_up_alike() {
     let inexact = TimeSet::union([(Timestamp(3), Timestamp(8))]);
     let cases = [(true, false), (true, true), (false, false), (false, true)];
-    for ((histogram, resumes), format) in cases.into_iter().flat_map(|case| FORMATS.map(|format| (case, format))) {
+    for (histogram, resumes) in cases {
         let mut builder = SummaryBuilder::default();
         add(&mut builder, "a", FIRST, histogram);
         builder.add_inexact(&inexact);
         if resumes {
-            builder = SummaryBuilder::resume(&finish(builder, format)).unwrap();
+            builder = SummaryBuilder::resume(&finish(builder)).unwrap();
         }
         add(&mut builder, "b", SECOND, histogram);
-        let summary = finish(builder, format);
+        let summary = finish(builder);
         let streams: Vec<_> = summary.streams().iter().map(|s| (s.rows, s.raw_bytes, s.tmin.0, s.tmax.0)).collect();
         assert_eq!(streams, [(3, 20, MINUTE, 60 * MINUTE + 1), (2, 16, 7, 9), (1, 8, 5, 5)]);
         let hours = ["0 60 info 2 8", "0 120  1 4", "1 60 info 1 4", "1 60 warn 1 4", "2 60 warn 1 4"];
@@ -77,18 +78,26 @@ fn histograms_rows_and_earlier_summaries_add_up_alike() {
 fn a_level_that_cannot_be_stored_makes_the_counts_inexact() {
     let mut builder = SummaryBuilder::default();
     add(&mut builder, "a", &[("api", "1", 5, b"\xff")], true);
-    assert!(finish(builder, SegmentFormat::V1).inexact().contains((Timestamp(5), Timestamp(6))));
+    assert!(finish(builder).inexact().contains((Timestamp(5), Timestamp(6))));
+}
+
+#[test]
+fn a_summary_of_format_1_is_continued() {
+    let mut builder = SummaryBuilder::resume(&Summary::decode(&Bytes::from_static(FORMAT_1)).unwrap()).unwrap();
+    add(&mut builder, "a", FIRST, true);
+    let summary = finish(builder);
+    assert_eq!(summary.sections().len(), 4 + 1);
+    assert_eq!(Vec::from_iter(summary.streams().iter().map(|stream| stream.rows)), [8, 2, 4, 1]);
 }
 
 #[test]
 fn every_changed_or_missing_byte_is_noticed() {
-    FORMATS.into_iter().for_each(check_damage);
-}
-
-fn check_damage(format: SegmentFormat) {
     let mut builder = SummaryBuilder::default();
     add(&mut builder, "a", FIRST, true);
-    let bytes = builder.finish(format).unwrap();
+    [builder.finish().unwrap(), FORMAT_1.to_vec()].into_iter().for_each(check_damage);
+}
+
+fn check_damage(bytes: Vec<u8>) {
     for at in 0..bytes.len() {
         let mut changed = bytes.clone();
         changed[at] ^= 1;

@@ -25,7 +25,7 @@ pub(super) enum StoredLines {
     /// The structured lines of a draft. The fold will parse them within minutes, so making the page as small as possible
     /// would be wasted work.
     DraftText,
-    /// Columns of format 2.
+    /// Shapes and columns.
     Shapes(EncodedLines),
 }
 

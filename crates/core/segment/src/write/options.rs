@@ -1,7 +1,5 @@
 //! Options of the object writer.
 
-use skald_model::SegmentFormat;
-
 use super::page_size::PAGE_BYTES;
 use crate::{encoding::codec::Codec, indexes::filter::TextFilters};
 
@@ -17,21 +15,19 @@ pub enum Arrivals {
 /// Options for writing an object.
 #[derive(Clone, Copy, Debug)]
 pub struct WriterOptions {
-    /// The format of the sections.
-    pub format: SegmentFormat,
     /// Bytes of lines, or of one metadata key's values, that fill a page. At most 64 MiB. Larger pages compress
     /// slightly better, and smaller ones make reading a single row cheaper. Flushed sections may get smaller pages,
-    /// and long lines in format 2 larger ones.
+    /// and long lines larger ones.
     pub page_bytes: usize,
     /// Codec for lines and metadata.
     pub codec: Codec,
     /// The arrival numbers to keep.
     pub keep_arrivals: Arrivals,
-    /// The text filters to build. With all of them, sections of format 2 that are not flushed also get a full-text index.
+    /// The text filters to build. With all of them, sections that are not flushed also get a full-text index.
     pub text_filters: TextFilters,
     /// Whether to count rows by stream, minute and level.
     pub histogram: bool,
-    /// Whether to build sketches of values, and in format 2 to store lines as columns.
+    /// Whether to build sketches of values, and to store lines as columns.
     pub fields: bool,
 }
 
@@ -44,17 +40,6 @@ impl WriterOptions {
         Self { text_filters: TextFilters::Full, histogram: true, fields, ..Self::default() }
     }
 
-    /// Returns these options for another `format`.
-    #[must_use]
-    pub fn in_format(self, format: SegmentFormat) -> Self {
-        Self { format, ..self }
-    }
-
-    /// Format 1 also has pages of columns, but they are only read.
-    pub(super) fn has_columns(&self) -> bool {
-        self.fields && self.format != SegmentFormat::V1
-    }
-
     pub(super) fn is_complete(&self) -> bool {
         self.text_filters == TextFilters::Full && self.histogram && self.keep_arrivals == Arrivals::All
     }
@@ -63,7 +48,6 @@ impl WriterOptions {
 impl Default for WriterOptions {
     fn default() -> Self {
         Self {
-            format: SegmentFormat::NEWEST,
             page_bytes: PAGE_BYTES,
             codec: Codec::default(),
             keep_arrivals: Arrivals::All,

@@ -2,11 +2,10 @@
 
 use std::io::Write;
 
-use skald_model::{SegmentFormat, Timestamp};
+use skald_model::Timestamp;
 
 use super::{
     Arrivals, ObjectWriter,
-    group::GroupWriter,
     line_formats::is_structured,
     lines::{LineWriter, StoredLines},
     section::OpenSection,
@@ -17,7 +16,7 @@ use crate::{
     indexes::{filter::FilterWriter, minutes},
     object::{
         chunks::{ChunkWriter, Stored},
-        page::{Chunk, Column, PAGE_PLAIN, PAGE_SHAPES, PageMeta},
+        page::{Chunk, Column, PAGE_SHAPES, PageMeta},
     },
     rows::append::RowsAppender,
 };
@@ -50,7 +49,7 @@ impl<W: Write> ObjectWriter<W> {
         self.index_page(codec)?;
 
         let section = self.open.as_mut().expect("rows belong to a section");
-        section.pages.push(page_meta(section, &self.page, self.options.format, lines, chunks));
+        section.pages.push(page_meta(section, &self.page, lines, chunks));
         // Rows with equal timestamps may continue in the next page, which must then keep their arrivals.
         section.before_page = next.and(self.page.timestamps.last().copied());
         self.page.clear();
@@ -60,13 +59,13 @@ impl<W: Write> ObjectWriter<W> {
     /// Writes the chunks of the buffered rows. Returns the way in which their lines are stored, and the chunks.
     fn write_chunks(&mut self, codec: Codec) -> Result<(StoredLines, Vec<Chunk>), WriteError> {
         let section = self.open.as_mut().expect("rows belong to a section");
-        let (page, scratch, format) = (&self.page, &mut self.scratch, self.options.format);
+        let (page, scratch) = (&self.page, &mut self.scratch);
         let numbers = codec.for_numbers();
         let mut chunks = ChunkWriter {
             compressor: &mut self.compressor,
             stored: Stored {
                 out: &mut self.out,
-                group: self.groups.as_mut().and_then(GroupWriter::held),
+                group: self.groups.held(),
                 position: &mut self.position,
                 data_start: section.data_start,
                 chunks: Vec::with_capacity(6 + page.metadata.columns().len()),
@@ -76,7 +75,7 @@ impl<W: Write> ObjectWriter<W> {
         // Columns are tried before the other chunks are written, because they also replace the line lengths.
         let lines = if section.is_draft && is_structured(&page.lines) {
             StoredLines::DraftText
-        } else if !section.is_draft && self.options.has_columns() {
+        } else if !section.is_draft && self.options.fields {
             writer.try_shapes(section, chunks.compressor)?
         } else {
             StoredLines::Text
@@ -86,7 +85,7 @@ impl<W: Write> ObjectWriter<W> {
             StoredLines::DraftText => chunks.put_timestamps_quickly(&page.timestamps, &mut self.packed)?,
             _ => chunks.put_numbers(Column::Timestamps, &page.timestamps, numbers, scratch, &mut self.packed)?,
         }
-        if format == SegmentFormat::V2 && !section.is_draft {
+        if !section.is_draft {
             minutes::put(&mut chunks, &page.timestamps, numbers)?;
         }
         if matches!(lines, StoredLines::Text | StoredLines::DraftText) {
@@ -102,7 +101,7 @@ impl<W: Write> ObjectWriter<W> {
         let mut filters = self.filters.as_mut().filter(|_| !section.is_draft);
         for (name, values) in page.metadata.columns() {
             scratch.clear();
-            let encoded = chunk_encoding::put_values(scratch, values, format);
+            let encoded = chunk_encoding::put_values(scratch, values);
             let number = section.add_chunk_of(name);
             if let Some(keys) = filters.as_deref_mut().and_then(FilterWriter::value_keys) {
                 keys.add((number, name), values, encoded, scratch);
@@ -135,13 +134,7 @@ impl<W: Write> ObjectWriter<W> {
 }
 
 /// Returns the entry of the next `page` of `section` in its table.
-fn page_meta(
-    section: &OpenSection,
-    page: &RowsAppender,
-    format: SegmentFormat,
-    lines: StoredLines,
-    chunks: Vec<Chunk>,
-) -> PageMeta {
+fn page_meta(section: &OpenSection, page: &RowsAppender, lines: StoredLines, chunks: Vec<Chunk>) -> PageMeta {
     PageMeta {
         rows: page.len() as u32,
         first_row: section.pages.last().map_or(0, |p| p.first_row + u64::from(p.rows)),
@@ -149,7 +142,7 @@ fn page_meta(
         tmax: Timestamp(page.timestamps.iter().copied().max().unwrap_or_default()),
         first_stream: section.first_stream,
         last_stream: section.first_stream + page.runs.len() as u32 - 1,
-        encoding: if format == SegmentFormat::V1 { PAGE_PLAIN } else { PAGE_SHAPES },
+        encoding: PAGE_SHAPES,
         line_bytes: page.lines.bytes.len() as u64,
         head: lines.into_head(),
         chunks,

@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use super::{ObjectWriter, group::GroupWriter, section::OpenSection};
+use super::{ObjectWriter, section::OpenSection};
 use crate::{
     encoding::{chunk_encoding, codec::Codec},
     error::WriteError,
@@ -24,7 +24,7 @@ impl<W: Write> ObjectWriter<W> {
     pub fn end_section(&mut self) -> Result<(), WriteError> {
         self.write_page(None)?;
         self.end_group()?;
-        let (groups, full_text) = (self.groups.take(), self.full_text.take());
+        let full_text = self.full_text.take();
         let settings = self.is_complete_flush().then(|| adopt::settings_block(self.options.codec, self.options.fields));
         let Some(section) = self.open.take().filter(|section| !section.streams.is_empty()) else {
             return Ok(());
@@ -83,8 +83,7 @@ impl<W: Write> ObjectWriter<W> {
             None => None,
         };
         let tables = section::Tables {
-            format: self.options.format,
-            group_ends: groups.as_ref().map_or(&[][..], GroupWriter::ends),
+            group_ends: self.groups.ends(),
             streams: &streams,
             keys: &keys,
             pages: &pages,

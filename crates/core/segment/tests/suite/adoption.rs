@@ -1,7 +1,7 @@
 //! Complete flushed sections, and their copies in other objects.
 
 use bytes::Bytes;
-use skald_model::{Labels, SegmentFormat, Timestamp};
+use skald_model::{Labels, Timestamp};
 use skald_segment::*;
 
 use crate::support::*;
@@ -16,12 +16,12 @@ fn rows_of(service: &str, count: i64) -> Vec<Row> {
     rows.collect()
 }
 
-in_both_formats!(drafts_copies_and_complete_sections_share_an_object);
+#[test]
 fn drafts_copies_and_complete_sections_share_an_object() {
     let rows = rows_of("a", 200);
-    let source = write(&[to_rows(&rows)], WriterOptions::complete(true).in_format(format()));
+    let source = write(&[to_rows(&rows)], WriterOptions::complete(true));
     let entry = directory(&source).sections.remove(0);
-    let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::complete(true).in_format(format())).unwrap();
+    let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::complete(true)).unwrap();
     writer.begin_draft(key("fake"), 7, sources()).unwrap();
     writer.push(&to_rows(&rows)).unwrap();
     let copy = SectionEntry { run_id: 8, ..entry.clone() };
@@ -36,19 +36,17 @@ fn drafts_copies_and_complete_sections_share_an_object() {
         let index = index(&object, &entry);
         assert_eq!(entry.run_id, run_id);
         assert_eq!(read(&object, number, &|_| true, 0, 200, &Columns::ALL), rows);
-        assert_eq!(index.is_complete(format(), Codec::default(), true), is_complete);
+        assert_eq!(index.is_complete(Codec::default(), true), is_complete);
         assert_eq!(index.histogram().unwrap().is_some(), is_complete);
         let pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;
-        assert_eq!(pages[0].has_columns(), is_complete && format() != SegmentFormat::V1);
-        assert!(
-            !index.is_complete(format(), Codec::Lz4, true) && !index.is_complete(format(), Codec::default(), false)
-        );
+        assert_eq!(pages[0].has_columns(), is_complete);
+        assert!(!index.is_complete(Codec::Lz4, true) && !index.is_complete(Codec::default(), false));
     }
 }
 
-in_both_formats!(checksums_cover_every_byte_of_a_section);
+#[test]
 fn checksums_cover_every_byte_of_a_section() {
-    let object = write(&[to_rows(&rows_of("a", 100))], WriterOptions::complete(true).in_format(format()));
+    let object = write(&[to_rows(&rows_of("a", 100))], WriterOptions::complete(true));
     let entry = directory(&object).sections.remove(0);
     assert_eq!(verify_checksums(&entry, &index(&object, &entry), &cut(&object, &entry.data)), Ok(()));
     for at in entry.data.clone().chain(entry.index.clone()) {
@@ -64,10 +62,7 @@ fn checksums_cover_every_byte_of_a_section() {
 #[test]
 fn pages_that_are_large_enough_end_with_their_service() {
     let services = [("a", 3000), ("b", 10), ("c", 3000), ("d", 10)];
-    let object = write(
-        &services.map(|(name, count)| to_rows(&rows_of(name, count))),
-        WriterOptions::complete(true).in_format(format()),
-    );
+    let object = write(&services.map(|(name, count)| to_rows(&rows_of(name, count))), WriterOptions::complete(true));
     let index = index(&object, &directory(&object).sections[0]);
     assert_eq!(index.pages().iter().map(|page| page.rows).collect::<Vec<_>>(), [3000, 3010, 10]);
 }

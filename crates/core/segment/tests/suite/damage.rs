@@ -1,9 +1,12 @@
 use bytes::Bytes;
 use proptest::prelude::*;
-use skald_model::{Labels, RowsBuilder, SegmentFormat, Timestamp};
+use skald_model::{Labels, RowsBuilder, Timestamp};
 use skald_segment::*;
 
 use crate::{line_kinds, support::*};
+
+/// The rows of [`sample`] in format 1.
+const FORMAT_1: Bytes = Bytes::from_static(include_bytes!("../samples/format-1-flushed.seg"));
 
 fn sample(codec: Codec) -> Bytes {
     let mut sections = Vec::new();
@@ -22,13 +25,22 @@ fn sample(codec: Codec) -> Bytes {
     }
     write_sections(
         &[("t1", &sections[..1]), ("t2", &sections[1..])],
-        WriterOptions { page_bytes: 1000, codec, ..defaults() },
+        WriterOptions { page_bytes: 1000, codec, ..WriterOptions::default() },
     )
 }
 
-in_both_formats!(every_flipped_byte_is_reported_and_costs_no_more_than_its_part);
+#[test]
 fn every_flipped_byte_is_reported_and_costs_no_more_than_its_part() {
-    let object = sample(Codec::default());
+    flip_each_byte(sample(Codec::default()));
+}
+
+#[test]
+fn every_flipped_byte_of_format_1_is_reported() {
+    assert_eq!(read_all(&FORMAT_1), read_all(&sample(Codec::default())));
+    flip_each_byte(FORMAT_1);
+}
+
+fn flip_each_byte(object: Bytes) {
     let whole = verify(&object);
     assert!(whole.faults.is_empty() && whole.rows == 240, "{whole:?}");
     let directory = directory(&object);
@@ -60,7 +72,7 @@ fn every_flipped_byte_is_reported_and_costs_no_more_than_its_part() {
     }
 }
 
-in_both_formats!(every_truncation_is_rejected);
+#[test]
 fn every_truncation_is_rejected() {
     let object = sample(Codec::default());
     for end in 0..object.len() {
@@ -68,7 +80,7 @@ fn every_truncation_is_rejected() {
     }
 }
 
-in_both_formats!(messages_name_section_column_and_offset);
+#[test]
 fn messages_name_section_column_and_offset() {
     let object = sample(Codec::default());
     let entry = &directory(&object).sections[0];
@@ -82,7 +94,7 @@ fn messages_name_section_column_and_offset() {
     );
 }
 
-in_both_formats!(bytes_of_another_section_are_rejected);
+#[test]
 fn bytes_of_another_section_are_rejected() {
     let object = sample(Codec::default());
     let sections = directory(&object).sections;
@@ -92,7 +104,7 @@ fn bytes_of_another_section_are_rejected() {
     assert_eq!(error.fault, Fault::Malformed("tables and directory disagree"));
 }
 
-in_both_formats!(fewer_bytes_than_planned_are_an_error);
+#[test]
 fn fewer_bytes_than_planned_are_an_error() {
     let object = sample(Codec::default());
     let entry = &directory(&object).sections[0];
@@ -156,7 +168,7 @@ fn reseal_index(region: &mut [u8]) {
     region[header_len..header_len + 4].copy_from_slice(&crc);
 }
 
-in_both_formats!(hostile_tables_with_good_checksums_never_panic);
+#[test]
 fn hostile_tables_with_good_checksums_never_panic() {
     change_each_byte_of_the_tables(&sample(Codec::None));
 }
@@ -178,7 +190,7 @@ fn change_each_byte_of_the_tables(object: &Bytes) {
 
 #[test]
 fn the_head_of_a_page_with_a_later_encoding_is_not_taken_for_a_description() {
-    let options = WriterOptions { codec: Codec::None, fields: true, ..defaults().in_format(SegmentFormat::V2) };
+    let options = WriterOptions { codec: Codec::None, fields: true, ..WriterOptions::default() };
     let object = write(&[to_rows(&line_kinds::rows_of(line_kinds::access, 0, 50))], options);
     let entry = &directory(&object).sections[0];
     let is_later = |changed: &Bytes| {
@@ -193,10 +205,10 @@ fn the_head_of_a_page_with_a_later_encoding_is_not_taken_for_a_description() {
     assert_eq!(Vec::from_iter(verify(&later).faults.iter().map(|error| error.fault)), [Fault::UnknownEncoding(3)]);
 }
 
-in_both_formats!(random_bytes_never_panic);
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(skald_effort::cases(400)))]
 
+    #[test]
     fn random_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..300), mutations in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..8)) {
         let _ = verify(&bytes.into());
         let mut object = sample(Codec::None);

@@ -1,12 +1,12 @@
-//! Tests of the pages of format 1. Its columns are no longer written, so those pages come from stored samples.
+//! Tests of pages of text, and of the stored pages of format 1.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use proptest::prelude::*;
 use skald_model::{
-    Excerpt, FieldReader, Labels, LineCondition, LineKind, LineShape, MetadataUse, QueryProfile, Rows, SegmentFormat,
-    ShapeUse, TimeSet, Timestamp,
+    Excerpt, FieldReader, Labels, LineCondition, LineKind, LineShape, MetadataUse, QueryProfile, Rows, ShapeUse,
+    TimeSet, Timestamp,
 };
 use skald_segment::*;
 
@@ -16,17 +16,19 @@ use crate::support::*;
 const PAGES: Bytes = Bytes::from_static(include_bytes!("../samples/format-1-pages.seg"));
 /// 3000 of them in one page.
 const PAGE: Bytes = Bytes::from_static(include_bytes!("../samples/format-1-page.seg"));
+/// The rows of [`PAGES`] as text.
+const TEXT: Bytes = Bytes::from_static(include_bytes!("../samples/format-1-text.seg"));
 
-fn folded(batches: &[Rows], page_bytes: usize, format: SegmentFormat) -> Bytes {
-    let options = WriterOptions { page_bytes, ..WriterOptions::complete(true) };
-    let mut writer = ObjectWriter::new(Vec::new(), options.in_format(format)).unwrap();
+fn folded(batches: &[Rows], page_bytes: usize, fields: bool) -> Bytes {
+    let options = WriterOptions { page_bytes, ..WriterOptions::complete(fields) };
+    let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
     writer.begin_section(key("fake"), Level::FOLDED, 1, sources()).unwrap();
     batches.iter().for_each(|rows| writer.push(rows).unwrap());
     writer.finish(None).unwrap().0.into()
 }
 
 fn draft(rows: &[Row]) -> Bytes {
-    let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::complete(true).in_format(SegmentFormat::V1)).unwrap();
+    let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::complete(true)).unwrap();
     writer.begin_draft(key("fake"), 1, sources()).unwrap();
     writer.push(&to_rows(rows)).unwrap();
     writer.finish(Some(commit())).unwrap().0.into()
@@ -58,12 +60,13 @@ fn columnar_pages(object: &Bytes) -> usize {
 #[test]
 fn columns_and_text_give_the_same_rows() {
     let rows = structured_rows(6000);
-    let [columns, text] = [PAGES, folded(&[to_rows(&rows)], 40_000, SegmentFormat::V1)];
+    let [columns, text] = [PAGES, TEXT];
     let pages = index(&columns, &directory(&columns).sections[0]).pages().len();
     assert!(pages > 5 && columnar_pages(&columns) == pages, "{} of {pages}", columnar_pages(&columns));
     assert_eq!(columnar_pages(&text), 0);
     assert!(verify(&columns).faults.is_empty());
-    assert_eq!(read_all(&columns), rows);
+    assert_eq!(verify(&text).faults, []);
+    assert!(read_all(&columns) == rows && read_all(&text) == rows);
     let (from, to) = (rows[700].timestamp, rows[3500].timestamp);
     for lines in [LineSelection::Whole, LineSelection::Lengths, LineSelection::None] {
         let wanted = Columns { lines, metadata: MetadataSelection::All, arrivals: false };
@@ -102,7 +105,7 @@ fn a_search_of_text_restores_only_the_lines_that_it_finds() {
                 (0..1000).map(|i| row(app, i, 0, &line(first + i as u64, if i % 50 == 0 { "Stuck" } else { "well" }))),
             );
         }
-        let object = folded(&[to_rows(&rows)], 1 << 20, SegmentFormat::V1);
+        let object = folded(&[to_rows(&rows)], 1 << 20, false);
         let index = index(&object, &directory(&object).sections[0]);
         let times = TimeSet::union([(Timestamp(100), Timestamp(901))]);
         let page = plan_streams(&index, &[0, 2].into_iter().collect(), &times, &Columns::ALL).pages.remove(0);
@@ -128,7 +131,7 @@ fn prose_does_not_share_a_page_with_structured_lines() {
             _ => row(app, i, 0, &format!(r#"{{"order":{i},"total":{}}}"#, i * i % 977)),
         }));
     }
-    let object = folded(&[to_rows(&rows)], 1 << 20, SegmentFormat::V2);
+    let object = folded(&[to_rows(&rows)], 1 << 20, true);
     assert_eq!(index(&object, &directory(&object).sections[0]).pages().len(), 3);
     assert_eq!(read_all(&object), rows);
 }
@@ -142,7 +145,7 @@ fn a_large_page_ends_before_the_text_of_another_program() {
             _ => row(app, i, 0, &format!("{i} - the order {} is paid in full", i * i % 977)),
         }));
     }
-    let object = folded(&[to_rows(&rows)], 1 << 20, SegmentFormat::V2);
+    let object = folded(&[to_rows(&rows)], 1 << 20, true);
     let index = index(&object, &directory(&object).sections[0]);
     assert_eq!(index.pages().iter().map(|page| page.rows).collect::<Vec<_>>(), [8000, 4000]);
 }
@@ -181,7 +184,7 @@ proptest! {
     fn any_rows_come_back(rows in arbitrary_rows(120), page_bytes in 1usize..3000) {
         let sorted = reference_sort(rows);
         prop_assume!(!sorted.is_empty());
-        let object = folded(&[to_rows(&sorted)], page_bytes, SegmentFormat::V1);
+        let object = folded(&[to_rows(&sorted)], page_bytes, false);
         prop_assert_eq!(&read_all(&object), &sorted);
         prop_assert!(verify(&object).faults.is_empty());
     }

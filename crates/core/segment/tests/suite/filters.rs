@@ -37,7 +37,7 @@ fn sample(text_filters: TextFilters) -> Bytes {
     let pages: Vec<Rows> = (0..PAGES).map(page).collect();
     // Line lengths differ only by one number's digits, so pages end at or near the ends of the batches.
     let page_bytes = pages.iter().map(|rows| rows.lines.buffer().len()).max().unwrap();
-    write(&pages, WriterOptions { page_bytes, text_filters, ..defaults() })
+    write(&pages, WriterOptions { page_bytes, text_filters, ..WriterOptions::default() })
 }
 
 /// Returns the numbers of the pages that pass, the filter bytes read, and the number of faults.
@@ -58,7 +58,7 @@ fn literal(text: &str) -> LineCondition {
     LineCondition::literal(text.as_bytes())
 }
 
-in_both_formats!(conditions_find_their_pages);
+#[test]
 fn conditions_find_their_pages() {
     let object = sample(TextFilters::Full);
     let mut passed = 0;
@@ -84,7 +84,7 @@ fn conditions_find_their_pages() {
     assert_eq!(probe(&object, &either), None, "an alternative that proves nothing spoils the others");
 }
 
-in_both_formats!(words_alone_find_words_and_let_identifiers_pass);
+#[test]
 fn words_alone_find_words_and_let_identifiers_pass() {
     let object = sample(TextFilters::Words);
     let (found, bytes, _) = probe(&object, &literal(&word(3))).unwrap();
@@ -94,7 +94,7 @@ fn words_alone_find_words_and_let_identifiers_pass() {
     assert_eq!(probe(&sample(TextFilters::None), &literal(&word(3))), None);
 }
 
-in_both_formats!(damaged_filters_let_pages_pass_and_are_reported);
+#[test]
 fn damaged_filters_let_pages_pass_and_are_reported() {
     let object = sample(TextFilters::Full);
     let entry = directory(&object).sections[0].clone();
@@ -125,8 +125,8 @@ fn damaged_filters_let_pages_pass_and_are_reported() {
     assert_eq!(probe(&damaged, &wanted), None);
 }
 
-in_both_formats!(subsets_of_pages_fetch_the_same_ranges);
 /// Each part of a query looks up a subset of the pages. The bytes that one part fetches must serve the others.
+#[test]
 fn subsets_of_pages_fetch_the_same_ranges() {
     let object = sample(TextFilters::Full);
     let index = index(&object, &directory(&object).sections[0]);
@@ -145,7 +145,7 @@ fn a_few_pages_are_looked_up_although_the_tables_of_others_are_spread_over_all_s
     let rows: Vec<Row> =
         (0..160_000).map(|n| row(if n < 100_000 { "a" } else { "b" }, n as i64, 0, &line(n))).collect();
     let options = WriterOptions { page_bytes: 32_000, text_filters: TextFilters::Full, ..WriterOptions::default() };
-    let object = write(&[to_rows(&rows)], options.in_format(skald_model::SegmentFormat::V2));
+    let object = write(&[to_rows(&rows)], options);
     let index = index(&object, &directory(&object).sections[0]);
     let pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;
     let bytes = |pages: &[PageRead]| FilterPlan::new(&index, &literal("471108"), pages).map(|plan| plan.bytes());
@@ -153,8 +153,8 @@ fn a_few_pages_are_looked_up_although_the_tables_of_others_are_spread_over_all_s
     assert!(of_few.is_some() && of_few < of_all, "{of_few:?} {of_all:?}");
 }
 
-in_both_formats!(filters_of_block_130_are_read);
 /// Block 130 has a superset of the word keys of block 131, so the same lookups work in both.
+#[test]
 fn filters_of_block_130_are_read() {
     let object = sample(TextFilters::Full);
     let entry = directory(&object).sections[0].clone();
@@ -182,7 +182,7 @@ fn filters_of_block_130_are_read() {
     assert_eq!(probe(&before.into(), &wanted), probe(&object, &wanted));
 }
 
-in_both_formats!(fewer_bytes_than_planned_let_pages_pass);
+#[test]
 fn fewer_bytes_than_planned_let_pages_pass() {
     let object = sample(TextFilters::Full);
     let entry = &directory(&object).sections[0];

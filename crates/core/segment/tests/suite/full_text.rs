@@ -4,8 +4,7 @@ use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use skald_model::{
-    FieldReader, LineCondition, LineShape, LineTest, MetadataUse, QueryProfile, SegmentFormat, ShapeUse, Timestamp,
-    Word,
+    FieldReader, LineCondition, LineShape, LineTest, MetadataUse, QueryProfile, ShapeUse, Timestamp, Word,
 };
 use skald_segment::*;
 use xxhash_rust::xxh3::xxh3_64;
@@ -215,11 +214,10 @@ fn forgotten_masked_lines_and_huge_lines_change_no_answer() {
 }
 
 #[test]
-fn only_folded_sections_of_format_2_that_gain_from_it_have_an_index() {
+fn only_folded_sections_that_gain_from_it_have_an_index() {
     let has_index = |object: &Bytes| only_index(object).full_text().is_some();
     let lines: Vec<Vec<u8>> = (0..500).map(sample_line).collect();
     assert!(has_index(&folded(&lines, options(4096))));
-    assert!(!has_index(&folded(&lines, options(4096).in_format(SegmentFormat::V1))));
     assert!(!has_index(&write(&[to_rows(&read_all(&folded(&lines, options(4096))))], options(4096))));
     let random = &mut Random(2);
     let unique: Vec<Vec<u8>> = (0..500).map(|_| random.token(30).replace(char::is_numeric, " ").into()).collect();

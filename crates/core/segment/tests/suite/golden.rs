@@ -1,4 +1,4 @@
-//! Golden tests: the samples in `docs/format/segment.md`, byte for byte, and the objects in `tests/samples`.
+//! Golden tests: the samples in `docs/format/segment.md`, and the objects in `tests/samples`.
 
 use bytes::Bytes;
 use skald_model::{Labels, LineCondition, Rows, RowsBuilder, Timestamp};
@@ -18,16 +18,6 @@ fn sample_rows() -> Rows {
     builder.finish()
 }
 
-fn sample_object() -> Vec<u8> {
-    let options =
-        WriterOptions { codec: Codec::None, ..WriterOptions::default().in_format(skald_model::SegmentFormat::V1) };
-    let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
-    let key = SectionKey { window_start: Timestamp(0), window_len: 7_200_000_000_000, ..key("fake") };
-    writer.begin_section(key, Level::FLUSHED, 5, sources()).unwrap();
-    writer.push(&sample_rows()).unwrap();
-    writer.finish(Some(CommitInfo { row_hash: 0x2eb4_e258_86e4_ec1e, ..commit() })).unwrap().0
-}
-
 /// Parses the code block after `heading`. Each line has hexadecimal bytes, a bar and a description.
 fn documented(heading: &str) -> Vec<u8> {
     let text = std::fs::read_to_string(DOCUMENT).unwrap();
@@ -35,19 +25,6 @@ fn documented(heading: &str) -> Vec<u8> {
     let digits: String =
         block.lines().skip(1).flat_map(|line| line.split('|').next().unwrap_or("").split_whitespace()).collect();
     (0..digits.len() / 2).map(|i| u8::from_str_radix(&digits[2 * i..2 * i + 2], 16).unwrap()).collect()
-}
-
-fn dump(bytes: &[u8]) -> String {
-    bytes
-        .chunks(16)
-        .map(|line| line.iter().map(|b| format!("{b:02x} ")).collect::<String>().trim_end().to_owned() + "\n")
-        .collect()
-}
-
-#[test]
-fn the_writer_produces_the_documented_object() {
-    let object = sample_object();
-    assert!(documented("## Sample object") == object, "the sample in {DOCUMENT} should be\n{}", dump(&object));
 }
 
 #[test]
@@ -114,11 +91,11 @@ fn stored_filters_match_their_page() {
 }
 
 #[test]
-fn a_stored_complete_flush_can_be_read_and_adopted() {
+fn a_complete_flush_of_format_1_is_read_and_not_adopted() {
     let object = Bytes::from_static(include_bytes!("../samples/complete-flush.seg"));
     let entry = directory(&object).sections.remove(0);
     let index = index(&object, &entry);
-    assert!(index.is_complete(skald_model::SegmentFormat::V1, Codec::default(), true));
+    assert!(index.is_as_flushed() && !index.is_complete(Codec::default(), true));
     assert_eq!(verify_checksums(&entry, &index, &cut(&object, &entry.data)), Ok(()));
     let expect = (0..600).map(|n| format!(r#"{{"n":{n},"status":200,"note":"{}"}}"#, "x".repeat(4000)).into_bytes());
     assert!(read_all(&object).into_iter().map(|row| row.line).eq(expect));

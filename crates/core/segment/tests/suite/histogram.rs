@@ -37,7 +37,7 @@ fn sample(services: usize, pods: usize, rows: usize) -> Vec<Row> {
 
 fn write_with_histogram(rows: &[Row]) -> Bytes {
     let batches: Vec<Rows> = rows.chunks(777).map(to_rows).collect();
-    write(&batches, WriterOptions { histogram: true, page_bytes: 20_000, ..defaults() })
+    write(&batches, WriterOptions { histogram: true, page_bytes: 20_000, ..WriterOptions::default() })
 }
 
 fn histogram_of(object: &Bytes) -> (SectionIndex, Histogram) {
@@ -70,7 +70,7 @@ fn check(rows: &[Row]) -> Histogram {
     histogram
 }
 
-in_both_formats!(cells_match_row_counts);
+#[test]
 fn cells_match_row_counts() {
     let histogram = check(&sample(3, 4, 50));
     assert_eq!((histogram.groups(), histogram.levels().len()), (12, 3));
@@ -92,7 +92,7 @@ fn a_minute_ends_with_its_last_instant() {
     }
 }
 
-in_both_formats!(a_damaged_histogram_costs_nothing_else);
+#[test]
 fn a_damaged_histogram_costs_nothing_else() {
     let rows = sample(2, 3, 40);
     let object = write_with_histogram(&rows);
@@ -116,7 +116,7 @@ fn too_many_levels_give_no_histogram() {
     assert_eq!(index(&object, &directory(&object).sections[0]).histogram(), Ok(None));
 }
 
-in_both_formats!(pages_are_skipped_by_the_values_of_metadata);
+#[test]
 fn pages_are_skipped_by_the_values_of_metadata() {
     let labels = Labels::from_pairs([("app", "a")]);
     let mut builder = RowsBuilder::new();
@@ -129,7 +129,7 @@ fn pages_are_skipped_by_the_values_of_metadata() {
         builder.push(&labels, Timestamp(i as i64), i, b"line", metadata);
     }
     let rows = builder.finish();
-    let object = write(std::slice::from_ref(&rows), WriterOptions { page_bytes: 3000, ..defaults() });
+    let object = write(std::slice::from_ref(&rows), WriterOptions { page_bytes: 3000, ..WriterOptions::default() });
     assert_eq!(read_all(&object), from_rows(&rows));
     let index = index(&object, &directory(&object).sections[0]);
     let holding = |key: &str, value: &str| {

@@ -31,7 +31,7 @@ fn requests(count: usize) -> Vec<Row> {
 }
 
 fn section(rows: &[Row], level: Level, page_bytes: usize) -> Bytes {
-    let options = WriterOptions { page_bytes, ..WriterOptions::complete(true).in_format(SegmentFormat::V2) };
+    let options = WriterOptions { page_bytes, ..WriterOptions::complete(true) };
     let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
     writer.begin_section(key("fake"), level, 1, sources()).unwrap();
     writer.push(&to_rows(rows)).unwrap();
@@ -120,8 +120,7 @@ fn pages_of_a_flushed_section_take_three_requests() {
 fn the_open_group_counts_as_written_and_is_all_that_is_held() {
     const PAGE_BYTES: usize = 4 << 10;
     let mut file = Vec::new();
-    let options =
-        WriterOptions { page_bytes: PAGE_BYTES, ..WriterOptions::complete(true).in_format(SegmentFormat::V2) };
+    let options = WriterOptions { page_bytes: PAGE_BYTES, ..WriterOptions::complete(true) };
     let mut writer = ObjectWriter::new(&mut file, options).unwrap();
     writer.begin_section(key("fake"), Level::FOLDED, 1, sources()).unwrap();
     let mut sizes = Vec::new();
@@ -137,25 +136,23 @@ fn the_open_group_counts_as_written_and_is_all_that_is_held() {
 
 #[test]
 fn the_estimate_of_an_object_includes_the_labels_of_many_streams() {
-    for format in [SegmentFormat::V1, SegmentFormat::V2] {
-        let mut rows = skald_model::RowsBuilder::new();
-        for pod in 0..2000u128 {
-            let name = format!("{pod:04}-{:032x}", pod.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835));
-            let labels = skald_model::Labels::from_pairs([("pod", name)]);
-            rows.push(&labels, key("fake").window_start, 0, b"", None::<(&str, &[u8])>);
-        }
-        let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::default().in_format(format)).unwrap();
-        writer.begin_section(key("fake"), Level::FOLDED, 1, sources()).unwrap();
-        writer.push(&rows.finish()).unwrap();
-        let while_open = writer.object_bytes();
-        assert!(writer.is_full(2000 * 32) && !writer.is_full(while_open + 1), "{while_open}");
-        writer.end_section().unwrap();
-        let (pages, when_ended) = (writer.bytes_written(), writer.object_bytes());
-        let (object, directory) = writer.finish(None).unwrap();
-        let size = object.len() as u64;
-        assert!(pages * 10 < size && size <= while_open, "{pages} {size} {while_open}");
-        assert_eq!(directory.sections[0].index.end, when_ended, "only the directory is left out");
+    let mut rows = skald_model::RowsBuilder::new();
+    for pod in 0..2000u128 {
+        let name = format!("{pod:04}-{:032x}", pod.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835));
+        let labels = skald_model::Labels::from_pairs([("pod", name)]);
+        rows.push(&labels, key("fake").window_start, 0, b"", None::<(&str, &[u8])>);
     }
+    let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::default()).unwrap();
+    writer.begin_section(key("fake"), Level::FOLDED, 1, sources()).unwrap();
+    writer.push(&rows.finish()).unwrap();
+    let while_open = writer.object_bytes();
+    assert!(writer.is_full(2000 * 32) && !writer.is_full(while_open + 1), "{while_open}");
+    writer.end_section().unwrap();
+    let (pages, when_ended) = (writer.bytes_written(), writer.object_bytes());
+    let (object, directory) = writer.finish(None).unwrap();
+    let size = object.len() as u64;
+    assert!(pages * 10 < size && size <= while_open, "{pages} {size} {while_open}");
+    assert_eq!(directory.sections[0].index.end, when_ended, "only the directory is left out");
 }
 
 #[test]
@@ -216,11 +213,11 @@ fn earlier_releases_meet_an_unknown_block_first() {
 }
 
 #[test]
-fn a_folded_section_of_another_format_is_not_copied() {
-    let object = section(&requests(10), Level::FOLDED, 4 << 10);
+fn a_folded_section_of_format_1_is_not_copied() {
+    let object = Bytes::from_static(include_bytes!("../samples/format-1-text.seg"));
     let entry = directory(&object).sections.remove(0);
     let (data, index) = (cut(&object, &entry.data), cut(&object, &entry.index));
-    let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::default().in_format(SegmentFormat::V1)).unwrap();
+    let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::default()).unwrap();
     assert!(matches!(writer.copy_section(entry, &data, &index), Err(WriteError::OtherFormat)));
 }
 

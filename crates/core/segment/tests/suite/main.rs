@@ -1,25 +1,6 @@
 //! Tests of the public API: round trips, corruption, hostile bytes, ordering and golden bytes.
 #![cfg(test)]
 
-/// Makes a function two tests, in which [`support::format`] returns each of the formats.
-macro_rules! in_both_formats {
-    ($test:ident) => {
-        mod $test {
-            #[test]
-            fn format_1() {
-                crate::support::FORMAT.set(skald_model::SegmentFormat::V1);
-                super::$test();
-            }
-
-            #[test]
-            fn format_2() {
-                crate::support::FORMAT.set(skald_model::SegmentFormat::V2);
-                super::$test();
-            }
-        }
-    };
-}
-
 mod adoption;
 mod damage;
 mod fields;

@@ -4,7 +4,7 @@ use skald_segment::*;
 
 use crate::support::*;
 
-in_both_formats!(very_many_keys_become_several_sections_with_the_same_rows);
+#[test]
 fn very_many_keys_become_several_sections_with_the_same_rows() {
     let with_keys = |number: i64| {
         let metadata = (0..10).map(|key| (format!("k{number}_{key}"), b"v".to_vec())).collect();
@@ -13,7 +13,7 @@ fn very_many_keys_become_several_sections_with_the_same_rows() {
     };
     let rows: Vec<Row> = (0..4000).map(with_keys).collect();
     let batches: Vec<_> = rows.chunks(20).map(to_rows).collect();
-    let object = write(&batches, WriterOptions { page_bytes: 16 << 10, ..defaults() });
+    let object = write(&batches, WriterOptions { page_bytes: 16 << 10, ..WriterOptions::default() });
 
     assert_eq!(verify(&object).faults, []);
     let sections = directory(&object).sections;

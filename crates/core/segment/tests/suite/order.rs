@@ -36,7 +36,6 @@ fn reference_merge(sources: &[Vec<Row>]) -> Vec<Row> {
     deduplicated(all.into_iter().map(|(_, _, r)| r.clone()).collect())
 }
 
-in_both_formats!(folding_keeps_arrivals_of_equal_timestamps);
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(skald_effort::cases(300)))]
 
@@ -60,10 +59,11 @@ proptest! {
         prop_assert_eq!(got, expect);
     }
 
+    #[test]
     fn folding_keeps_arrivals_of_equal_timestamps(rows in arbitrary_rows(80), page_bytes in 1usize..100) {
         let sorted = reference_sort(rows);
         prop_assume!(!sorted.is_empty());
-        let folded = write(&[to_rows(&sorted)], WriterOptions { page_bytes, keep_arrivals: Arrivals::EqualTimestamps, ..defaults() });
+        let folded = write(&[to_rows(&sorted)], WriterOptions { page_bytes, keep_arrivals: Arrivals::EqualTimestamps, ..WriterOptions::default() });
         let expect: Vec<Row> = sorted
             .iter()
             .enumerate()
@@ -88,7 +88,7 @@ fn a_thousand_lines_of_one_instant_keep_their_order() {
             mine.reverse();
             mine.rotate_left(r * 100);
             let sorted = sort_rows(mine.chunks(10).map(to_rows).collect()).into_rows();
-            let object = write(&[sorted], WriterOptions { page_bytes: 300, ..defaults() });
+            let object = write(&[sorted], WriterOptions { page_bytes: 300, ..WriterOptions::default() });
             read_all(&object)
         })
         .collect();
@@ -97,7 +97,7 @@ fn a_thousand_lines_of_one_instant_keep_their_order() {
     assert_eq!(stats.duplicates, 1000, "each line is in two of three replicas");
     let object = write(
         &[to_rows(&folded)],
-        WriterOptions { page_bytes: 300, keep_arrivals: Arrivals::EqualTimestamps, ..defaults() },
+        WriterOptions { page_bytes: 300, keep_arrivals: Arrivals::EqualTimestamps, ..WriterOptions::default() },
     );
     assert_eq!(read_all(&object), all);
     assert_eq!(merged(&[read_all(&object), replicas[1].clone()], 50).0, all, "a late replica adds nothing");

@@ -5,15 +5,13 @@ use skald_segment::*;
 use crate::support::*;
 
 fn options(page_bytes: usize, codec: Codec) -> WriterOptions {
-    WriterOptions { page_bytes, codec, ..defaults() }
+    WriterOptions { page_bytes, codec, ..WriterOptions::default() }
 }
 
-in_both_formats!(rows_round_trip);
-in_both_formats!(partial_reads_match_filtered_rows);
-in_both_formats!(several_time_ranges_are_read_at_once);
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(skald_effort::cases(300)))]
 
+    #[test]
     fn rows_round_trip(rows in arbitrary_rows(120), page_bytes in 1usize..400, codec in 0usize..4, batch in 1usize..40) {
         let codec = [Codec::None, Codec::Zstd(1), Codec::Lz4, Codec::Snappy][codec];
         let sorted = reference_sort(rows);
@@ -30,6 +28,7 @@ proptest! {
         prop_assert!(verified.faults.is_empty() && verified.rows == entry.rows);
     }
 
+    #[test]
     fn partial_reads_match_filtered_rows(rows in arbitrary_rows(120), page_bytes in 1usize..400, from in -2i64..14, len in 0i64..10, app in "[ab]") {
         let sorted = reference_sort(rows);
         prop_assume!(!sorted.is_empty());
@@ -46,6 +45,7 @@ proptest! {
         prop_assert_eq!(&read(&object, 0, &wanted, from, to, &columns), &narrow);
     }
 
+    #[test]
     fn several_time_ranges_are_read_at_once(rows in arbitrary_rows(120), page_bytes in 1usize..400, ends in prop::collection::btree_set(-2i64..14, 0..8)) {
         let sorted = reference_sort(rows);
         prop_assume!(!sorted.is_empty());
@@ -70,7 +70,7 @@ proptest! {
 #[test]
 fn sections_stay_separate_and_empty_ones_are_omitted() {
     let (a, b) = (to_rows(&[row("a", 1, 0, "one")]), to_rows(&[row("a", 1, 0, "two")]));
-    let object = write_sections(&[("t1", &[a]), ("t2", &[Rows::default()]), ("t3", &[b])], defaults());
+    let object = write_sections(&[("t1", &[a]), ("t2", &[Rows::default()]), ("t3", &[b])], WriterOptions::default());
     let directory = directory(&object);
     assert_eq!(directory.sections.iter().map(|e| e.key.tenant.as_str()).collect::<Vec<_>>(), ["t1", "t3"]);
     assert_eq!(directory.commit.as_ref().unwrap().receipts, commit().receipts);
@@ -82,12 +82,12 @@ fn sections_stay_separate_and_empty_ones_are_omitted() {
 
 #[test]
 fn an_object_without_rows_is_an_object() {
-    let object = write(&[], defaults());
+    let object = write(&[], WriterOptions::default());
     assert!(directory(&object).sections.is_empty());
     assert!(verify(&object).faults.is_empty());
 }
 
-in_both_formats!(many_tiny_streams_cost_little);
+#[test]
 fn many_tiny_streams_cost_little() {
     const STREAMS: usize = 57_000;
     let mut labels: Vec<Labels> = (0..STREAMS)
@@ -108,7 +108,7 @@ fn many_tiny_streams_cost_little() {
         }
     }
     let rows = builder.finish();
-    let object = write(std::slice::from_ref(&rows), defaults());
+    let object = write(std::slice::from_ref(&rows), WriterOptions::default());
     let entry = &directory(&object).sections[0];
     assert_eq!((entry.streams, entry.rows), (STREAMS as u64, 3 * STREAMS as u64));
     let index = index(&object, entry);
@@ -119,7 +119,7 @@ fn many_tiny_streams_cost_little() {
     assert_eq!(one.len(), 3);
 }
 
-in_both_formats!(constant_metadata_costs_next_to_nothing);
+#[test]
 fn constant_metadata_costs_next_to_nothing() {
     let line = |i: usize| format!("{:016x}", (i as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15));
     let with = |levels: bool| {
@@ -129,12 +129,12 @@ fn constant_metadata_costs_next_to_nothing() {
             let level = [("detected_level", if i % 100 == 0 { &b"error"[..] } else { b"info" })];
             builder.push(&labels, Timestamp(i as i64), 0, line(i).as_bytes(), level.into_iter().filter(|_| levels));
         }
-        write(&[builder.finish()], defaults()).len()
+        write(&[builder.finish()], WriterOptions::default()).len()
     };
     assert!(with(true) - with(false) < 1000, "{} more", with(true) - with(false));
 }
 
-in_both_formats!(pages_and_index_follow_values_and_not_metadata_keys);
+#[test]
 fn pages_and_index_follow_values_and_not_metadata_keys() {
     const ROWS: usize = 5000;
     let labels = Labels::from_pairs([("app", "a")]);
@@ -146,7 +146,7 @@ fn pages_and_index_follow_values_and_not_metadata_keys() {
             builder.push(&labels, Timestamp(i as i64), 5, b"line", [(&*key, &b"v"[..]), ("detected_level", b"info")]);
         }
         let rows = builder.finish();
-        let object = write(std::slice::from_ref(&rows), WriterOptions { histogram: true, ..defaults() });
+        let object = write(std::slice::from_ref(&rows), WriterOptions { histogram: true, ..WriterOptions::default() });
         assert_eq!(read_all(&object), from_rows(&rows));
         let entry = &directory(&object).sections[0];
         let index = index(&object, entry);
@@ -177,7 +177,7 @@ fn invalid_rows_are_rejected() {
     ];
     for (rows, expect) in cases {
         for batch in [1, 2] {
-            let mut writer = ObjectWriter::new(Vec::new(), defaults()).unwrap();
+            let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::default()).unwrap();
             writer.begin_section(narrow.clone(), Level::FLUSHED, 0, sources()).unwrap();
             let error = rows.chunks(batch).try_for_each(|rows| writer.push(&to_rows(rows))).unwrap_err();
             assert_eq!(error.to_string(), *expect);
@@ -185,10 +185,10 @@ fn invalid_rows_are_rejected() {
     }
 }
 
-in_both_formats!(descriptions_name_every_column);
+#[test]
 fn descriptions_name_every_column() {
     let rows = to_rows(&[Row { metadata: vec![("trace_id".into(), b"abc".to_vec())], ..row("a", 1, 5, "line") }]);
-    let object = write(&[rows], defaults());
+    let object = write(&[rows], WriterOptions::default());
     let directory = directory(&object);
     let text = describe(&directory, &[index(&object, &directory.sections[0])]).to_string();
     for part in [

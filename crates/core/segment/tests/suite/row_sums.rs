@@ -1,7 +1,7 @@
 //! The sums of a section's rows.
 
 use bytes::Bytes;
-use skald_model::{RowSums, SegmentFormat};
+use skald_model::RowSums;
 use skald_segment::*;
 
 use crate::support::*;
@@ -25,7 +25,7 @@ fn a_section_has_the_sums_of_its_rows_whatever_its_pages_are() {
     rows.streams().for_each(|(labels, range)| expected.add(labels, &rows, range));
     assert_eq!(expected.slots().count(), 6);
 
-    let options = WriterOptions::default().in_format(SegmentFormat::V2);
+    let options = WriterOptions::default();
     let written = write(&[rows.slice(0..7), rows.slice(7..40)], WriterOptions { page_bytes: 256, ..options });
     for object in [written, Bytes::from_static(STORED)] {
         let index = index(&object, &directory(&object).sections[0]);

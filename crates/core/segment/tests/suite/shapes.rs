@@ -6,7 +6,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use skald_model::{
     FieldReader, LabelTests, LineColumn, LineCondition, LineFilters, LineShape, LineTest, MetadataUse, Outcome,
-    QueryProfile, SegmentFormat, ShapeUse, TestedSlot, Timestamp,
+    QueryProfile, ShapeUse, TestedSlot, Timestamp,
 };
 use skald_segment::*;
 
@@ -29,7 +29,7 @@ fn folded(rows: &[Row], options: WriterOptions) -> Bytes {
 }
 
 fn options() -> WriterOptions {
-    WriterOptions { format: SegmentFormat::V2, fields: true, ..WriterOptions::default() }
+    WriterOptions { fields: true, ..WriterOptions::default() }
 }
 
 fn pages(object: &Bytes, columns: &Columns) -> Vec<PageRead> {

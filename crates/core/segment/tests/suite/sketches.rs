@@ -49,7 +49,7 @@ fn request(i: usize) -> Row {
 }
 
 fn folded(rows: impl Iterator<Item = Row>, page_bytes: usize) -> Bytes {
-    let options = WriterOptions { page_bytes, fields: true, ..defaults() };
+    let options = WriterOptions { page_bytes, fields: true, ..WriterOptions::default() };
     let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
     writer.begin_section(key("fake"), Level::FOLDED, 1, sources()).unwrap();
     writer.push(&to_rows(&rows.collect::<Vec<_>>())).unwrap();
@@ -95,13 +95,6 @@ fn plain_text_has_sketches_only_if_it_has_keys() {
         let object = folded((0..30_000).map(|i| row("a", i as i64, 0, &line(i))), 1 << 20);
         assert_eq!(sketches_chunk(&object).is_some(), has_sketches, "{before}");
     }
-}
-
-#[test]
-fn text_pages_of_format_1_have_the_sketches_of_their_metadata() {
-    FORMAT.set(skald_model::SegmentFormat::V1);
-    let with_id = |i| Row { metadata: vec![("id".into(), identifier(i).into())], ..request(i) };
-    assert!(sketches_chunk(&folded((0..30_000).map(with_id), 1 << 20)).is_some());
 }
 
 /// The sample was written by commit `e54d227`.

@@ -32,7 +32,7 @@ const STREAMS: &[u8] = include_bytes!("../samples/format-2-streams.seg");
 /// The summary of [`STREAMS`], for the object key `seg/streams`.
 const SUMMARY: &[u8] = include_bytes!("../samples/format-2-streams.sum");
 
-/// Like [`LINES`], as columns of format 1. Commit `a8fe0a6f` wrote all samples of that format.
+/// Like [`LINES`], as columns of format 1. Commit `a8fe0a6f` wrote the samples of those columns.
 const LINES_1: &[u8] = include_bytes!("../samples/format-1-lines.seg");
 
 /// Each object, and the [`digest`] of the rows that its writer was given.
@@ -331,7 +331,7 @@ fn a_flushed_object_has_drafts_and_a_section_to_adopt() {
         assert_eq!(verify_checksums(entry, index, &cut(object, &entry.data)), Ok(()));
         assert_eq!(format_of(&cut(object, &entry.index)), Ok(index.format()));
         let groups = index_blocks(object, entry).into_iter().filter(|(tag, _)| *tag == 5).count();
-        (index.format(), index.is_complete(index.format(), Codec::default(), true), groups > 1)
+        (index.format(), index.is_complete(Codec::default(), true), groups > 1)
     });
     let expect =
         [(SegmentFormat::V2, false, false), (SegmentFormat::V2, true, true), (SegmentFormat::V1, false, false)];

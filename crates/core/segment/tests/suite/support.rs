@@ -1,29 +1,12 @@
 //! Helpers that write and read whole objects and generate random rows.
 
-use std::cell::Cell;
-
 use bytes::Bytes;
 use proptest::prelude::*;
 use skald_model::{
-    CommitVector, FieldReader, GroupedRows, Labels, LineCondition, LogPosition, Rows, RowsBuilder, SegmentFormat,
-    TenantId, Timestamp, Writer,
+    CommitVector, FieldReader, GroupedRows, Labels, LineCondition, LogPosition, Rows, RowsBuilder, TenantId, Timestamp,
+    Writer,
 };
 use skald_segment::*;
-
-thread_local! {
-    /// Set by `in_both_formats!`.
-    pub(crate) static FORMAT: Cell<SegmentFormat> = const { Cell::new(SegmentFormat::NEWEST) };
-}
-
-/// Returns the format that the running test is about.
-pub(crate) fn format() -> SegmentFormat {
-    FORMAT.get()
-}
-
-/// Returns the default options in that format.
-pub(crate) fn defaults() -> WriterOptions {
-    WriterOptions::default().in_format(format())
-}
 
 /// An owned row, for assertions.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -20,7 +20,7 @@ fn object(text_filters: TextFilters, id: impl Fn(usize) -> String) -> Bytes {
     let one = |i: usize| Row { metadata: vec![("id".into(), id(i).into())], ..row("a", i as i64, 0, line) };
     let rows: Vec<Row> = (0..PAGES * ROWS).map(one).collect();
     let page_bytes = ROWS * line.len();
-    write(&[to_rows(&rows)], WriterOptions { page_bytes, text_filters, codec: Codec::None, ..defaults() })
+    write(&[to_rows(&rows)], WriterOptions { page_bytes, text_filters, codec: Codec::None, ..WriterOptions::default() })
 }
 
 fn plan(object: &Bytes, value: &str) -> Option<FilterPlan> {
@@ -36,7 +36,7 @@ fn passing(object: &Bytes, value: &str) -> Vec<usize> {
     (0..PAGES).filter(|&page| answer.passes[page]).collect()
 }
 
-in_both_formats!(identifiers_of_every_encoding_find_their_page);
+#[test]
 fn identifiers_of_every_encoding_find_their_page() {
     let encodings: [&dyn Fn(usize) -> String; 4] =
         [&trace, &|i| trace(i / 100), &|i| format!("Req/{i}/{}", &trace(i)[..9]), &|i| {
@@ -55,7 +55,7 @@ fn identifiers_of_every_encoding_find_their_page() {
     }
 }
 
-in_both_formats!(values_outside_the_table_prune_nothing);
+#[test]
 fn values_outside_the_table_prune_nothing() {
     let clock = |i: usize| (1_700_000_000_000 + i).to_string();
     let mixed = object(TextFilters::Full, |i| match i / ROWS {
@@ -70,7 +70,7 @@ fn values_outside_the_table_prune_nothing() {
     assert_eq!(passing(&object(TextFilters::Words, trace), &trace(0)).len(), PAGES);
 }
 
-in_both_formats!(only_identifiers_take_room);
+#[test]
 fn only_identifiers_take_room() {
     let bytes = |object: Bytes| -> u64 {
         let index = index(&object, &directory(&object).sections[0]);
@@ -82,7 +82,7 @@ fn only_identifiers_take_room() {
     assert!((2.0..2.5).contains(&each), "{each}");
 }
 
-in_both_formats!(a_damaged_stripe_is_reported_and_prunes_nothing);
+#[test]
 fn a_damaged_stripe_is_reported_and_prunes_nothing() {
     let whole = object(TextFilters::Full, trace);
     let mut damaged = whole.to_vec();

@@ -1,11 +1,14 @@
 //! Window filters never rule out a page that has a match, and rule out as much as the sections' own filters.
 
 use bytes::Bytes;
-use skald_model::{Labels, LineCondition, SegmentFormat, Timestamp};
+use skald_model::{Labels, LineCondition, Timestamp};
 use skald_segment::*;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::support::{Row, cut, directory, index, read_pages, row, to_rows, write};
+
+/// The sections 0 to 2 of [`sections`] in format 1. Then the same with 160, 90 and 3 rows, and without prose.
+const FORMAT_1: Bytes = Bytes::from_static(include_bytes!("../samples/format-1-filters.seg"));
 
 /// A section with the rows of each page.
 struct Section {
@@ -18,9 +21,9 @@ fn identifier(section: usize, row: usize) -> String {
     format!("{:032x}", xxh3_128(format!("{section} {row}").as_bytes()))
 }
 
-/// Sections differ in format and in the size of their pages. Every third has identifiers in its metadata. Lines end with
+/// Sections differ in the size of their pages. Every third has identifiers in its metadata. Lines end with
 /// `prose`, without which they have more keys than their tables keep.
-fn section(number: usize, format: SegmentFormat, rows: usize, prose: &str) -> Section {
+fn section(number: usize, rows: usize, prose: &str) -> Section {
     let one = |at: usize| {
         let word = ["quokka", "wombat", "numbat", "dunnart"][(number + at / 300) % 4];
         let line =
@@ -33,9 +36,12 @@ fn section(number: usize, format: SegmentFormat, rows: usize, prose: &str) -> Se
         row
     };
     let page_bytes = [5 << 10, 40 << 10, 9 << 10, 1 << 20][number % 4];
-    let options = WriterOptions { format, page_bytes, text_filters: TextFilters::Full, ..WriterOptions::default() };
-    let object = write(&[to_rows(&Vec::from_iter((0..rows).map(one)))], options);
-    let index = index(&object, &directory(&object).sections[0]);
+    let options = WriterOptions { page_bytes, text_filters: TextFilters::Full, ..WriterOptions::default() };
+    open(write(&[to_rows(&Vec::from_iter((0..rows).map(one)))], options), 0)
+}
+
+fn open(object: Bytes, number: usize) -> Section {
+    let index = index(&object, &directory(&object).sections[number]);
     let plan = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL);
     let of_page = |page: &PageRead| read_pages(&object, &ReadPlan { pages: vec![page.clone()], ..plan.clone() });
     Section { pages: plan.pages.iter().map(of_page).collect(), object, index }
@@ -43,8 +49,8 @@ fn section(number: usize, format: SegmentFormat, rows: usize, prose: &str) -> Se
 
 fn sections() -> Vec<Section> {
     let prose = " and then went on as usual".repeat(5);
-    let format = |number: usize| if number < 3 { SegmentFormat::V1 } else { SegmentFormat::V2 };
-    (0..7).map(|number| section(number, format(number), [1500, 1200, 10, 2500, 700, 3, 900][number], &prose)).collect()
+    let written = (3..).zip([2500, 700, 3, 900]).map(|(number, rows)| section(number, rows, &prose));
+    (0..3).map(|number| open(FORMAT_1, number)).chain(written).collect()
 }
 
 /// A unit with its parts.
@@ -103,8 +109,7 @@ fn text(literal: impl AsRef<[u8]>) -> Requirement<'static> {
 
 #[test]
 fn a_page_with_the_long_s_passes_a_literal_in_any_case() {
-    let sections =
-        ["", " no \u{17f}e\u{17f}\u{17f}ion", " SESSION"].map(|prose| section(0, SegmentFormat::V2, 3, prose));
+    let sections = ["", " no \u{17f}e\u{17f}\u{17f}ion", " SESSION"].map(|prose| section(0, 3, prose));
     let (stored, _) = Stored::build(&sections, u64::MAX);
     let required = Requirement { condition: LineCondition::literal_in_any_case(*b"session"), ..text("") };
     assert_eq!(stored.find(&required), [(1, 0), (2, 0)]);
@@ -222,11 +227,7 @@ fn damage_hides_no_page() {
 
 #[test]
 fn a_stored_unit_can_be_read_and_is_written_alike() {
-    let sections = [
-        section(0, SegmentFormat::V1, 160, ""),
-        section(1, SegmentFormat::V1, 90, ""),
-        section(2, SegmentFormat::V1, 3, ""),
-    ];
+    let sections = [3, 4, 5].map(|number| open(FORMAT_1, number));
     let (built, _) = Stored::build(&sections, 1 << 20);
     let written = [UnitList { units: vec![built.unit] }.encode(), built.parts.concat()];
     let samples: [[&[u8]; 2]; 3] = [

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 use skald_limits::Period;
-use skald_model::SegmentFormat;
 
 /// Folding, merging and expiry of stored data.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -26,20 +25,13 @@ pub struct CompactorConfig {
     /// Default `24h`. A delete request can be cancelled for this long. Its lines are removed afterwards, but queries
     /// hide them immediately.
     pub delete_request_cancel_period: Period,
-    /// Default `true`. If true, format 2 stores the fields of lines and the varying parts of plain text as columns, so
-    /// that a query reads only the columns that it uses. If false, and in format 1, lines are stored as compressed
-    /// text. Existing columns stay readable.
+    /// Default `true`. If true, the fields of lines and the varying parts of plain text are stored as columns, so that a
+    /// query reads only the columns that it uses. If false, lines are stored as compressed text. Existing columns stay
+    /// readable.
     pub field_columns: bool,
-    /// Default `0`. Ingesters and compactors write this segment format: `1` or `2`, or `0` for the newest, which is
-    /// `2`. Every process reads both. Format 1 stores lines as text.
+    /// Default `0`. The segment format to write: `2`, or `0` for the newest, which is `2`. The value `1` has no effect,
+    /// and causes a warning.
     pub segment_format: u32,
-}
-
-impl CompactorConfig {
-    /// Returns the segment format to write.
-    pub fn segment_format(&self) -> SegmentFormat {
-        SegmentFormat::from_number(self.segment_format.into()).unwrap_or(SegmentFormat::NEWEST)
-    }
 }
 
 impl Default for CompactorConfig {
@@ -51,19 +43,6 @@ impl Default for CompactorConfig {
             delete_request_cancel_period: Period::hours(24),
             field_columns: true,
             segment_format: 0,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn format_2_is_written_unless_format_1_is_set() {
-        assert_eq!(CompactorConfig::default().segment_format(), SegmentFormat::V2);
-        for (segment_format, expect) in [(1, SegmentFormat::V1), (2, SegmentFormat::V2)] {
-            assert_eq!(CompactorConfig { segment_format, ..CompactorConfig::default() }.segment_format(), expect);
         }
     }
 }

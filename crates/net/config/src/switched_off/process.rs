@@ -24,6 +24,9 @@ pub(super) fn check(found: &mut Found<'_>, config: &Config) {
             WITHOUT_RETENTION
         );
     }
+    if config.compactor.segment_format == 1 {
+        found.add("compactor.", "segment_format", "with the value 1: format 1 is still read, but format 2 is written");
+    }
     if !config.common.instance_addr.is_empty() {
         off!(found, "common.", &config.common, [instance_interface_names], "beside common.instance_addr");
     }

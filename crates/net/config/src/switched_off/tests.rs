@@ -9,6 +9,8 @@ retention_size {limits_config: {retention_size: 1GB}, compactor: {retention_enab
 deletion_mode {limits_config: {deletion_mode: filter-only}, compactor: {retention_enabled: <false|true>}}
 retention_disk_percent compactor: {retention_disk_percent: 80, retention_enabled: <false|true>}
 cancel_period compactor: {delete_request_cancel_period: 1h, retention_enabled: <false|true>}
+segment_format compactor: {segment_format: <1|2>}
+segment_format compactor: {segment_format: <1|0>}
 wildcard_enabled {auth_enabled: <false|true>, querier: {multi_tenant_wildcard_enabled: true}}
 queries_enabled {auth_enabled: <false|true>, querier: {multi_tenant_queries_enabled: true}}
 interface_names common: {instance_interface_names: [a], instance_addr: '<127.0.0.1|>'}

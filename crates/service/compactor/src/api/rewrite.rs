@@ -6,7 +6,7 @@ use axum::{
     http::StatusCode,
 };
 use serde::Deserialize;
-use skald_model::{TimeRange, Timestamp};
+use skald_model::{SegmentFormat, TimeRange, Timestamp};
 use skald_server::ApiError;
 
 use super::common::{bad_request, bad_time, catalog_error, parse_time};
@@ -27,7 +27,7 @@ pub(super) async fn survey(
     State(queues): State<JobQueues>,
     Query(params): Query<Params>,
 ) -> Result<Json<Progress>, ApiError> {
-    let times = check(&queues, &params)?;
+    let times = check(&params)?;
     queues.survey_formats(times).await.map(Json).map_err(failure)
 }
 
@@ -36,23 +36,21 @@ pub(super) async fn step(
     State(queues): State<JobQueues>,
     Query(params): Query<Params>,
 ) -> Result<Json<Progress>, ApiError> {
-    let times = check(&queues, &params)?;
+    let times = check(&params)?;
     queues.reformat(times).await.map(Json).map_err(failure)
 }
 
 /// Checks the parameters, and returns their time range.
-fn check(queues: &JobQueues, params: &Params) -> Result<TimeRange, ApiError> {
+fn check(params: &Params) -> Result<TimeRange, ApiError> {
     let start = time("start", &params.start)?.unwrap_or(Timestamp::MIN);
     let end = time("end", &params.end)?.unwrap_or(Timestamp::MAX);
     if start >= end {
         return Err(bad_request("start must be before end"));
     }
-    let format = queues.segment_format();
+    let format = SegmentFormat::NEWEST;
     if !params.format.is_empty() && params.format != format.to_string() {
-        let text = format!(
-            "this compactor writes segment format {format}; to rewrite in another, set compactor.segment_format on all \
-             ingesters and compactors first"
-        );
+        let text =
+            format!("this release writes only segment format {format}; Skald 1.3.0 is the last to write format 1");
         return Err(ApiError::push(StatusCode::CONFLICT, text));
     }
     Ok((start, end))

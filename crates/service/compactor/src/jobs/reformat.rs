@@ -1,4 +1,4 @@
-//! Rewrites folded sections of another segment format than the compactor writes, one step for each request.
+//! Rewrites folded sections of an older segment format, one step for each request.
 //!
 //! The caller repeats the request and so sets the rate. The bucket alone shows what is left, so any compactor can go on.
 
@@ -108,7 +108,7 @@ impl ReformatJob {
 
     /// Returns the counts, and the readable folded sections of another format.
     async fn find(&mut self, (from, to): TimeRange) -> Result<(Progress, Vec<Entry>), CompactError> {
-        let format = self.context.config.segment_format;
+        let format = SegmentFormat::NEWEST;
         self.context.division = self.notifier.division().undivided();
         let Context { state, division, .. } = &mut self.context;
         state.refresh().await?;

@@ -31,7 +31,7 @@ use skald_segment::{SectionKey, SectionSpan, is_worth_summarising};
 #[cfg(test)]
 pub(crate) use build::{Output, update as update_summary};
 
-use super::{context::Context, transpose};
+use super::context::Context;
 use crate::{error::CompactError, schedule::Schedule, summary::FoldSummary};
 
 /// Time after which a round leaves the remaining windows to the next, so that merges get their turn.
@@ -143,8 +143,7 @@ impl SummariseJob {
         }
         let _memory = context.rewriter.reserve_memory().await;
         let store = context.state.catalog().store();
-        let format = context.config.segment_format;
-        let output = build::Output { store, format, memory: context.rewriter.memory() };
+        let output = build::Output { store, memory: context.rewriter.memory() };
         // A window that has only just become large has no summary to continue.
         let is_new = self.planned.as_ref().is_some_and(|planned| !planned.contains(&window.object));
         let outcome = if is_new {
@@ -173,10 +172,9 @@ async fn delete_others(
     }
     let (listed, ()) = try_join(catalog.list_all(keys::SUMMARIES_PREFIX), delete(catalog, &obsolete)).await?;
     let mut strays: Vec<String> = listed.into_iter().map(|meta| meta.key).collect();
-    strays.retain(|object| !wanted.contains(object) && obsolete.binary_search(object).is_err());
-    if transpose::is_enabled(context) {
-        strays.retain(|object| !object.starts_with(keys::FILTERS_PREFIX));
-    }
+    strays.retain(|object| {
+        !wanted.contains(object) && obsolete.binary_search(object).is_err() && !object.starts_with(keys::FILTERS_PREFIX)
+    });
     Ok(delete(catalog, &strays).await?)
 }
 

@@ -1,4 +1,4 @@
-//! Keeps window filters for each large day, and deletes all others. Runs only where the written segment format is 2.
+//! Keeps window filters for each large day, and deletes all others.
 //!
 //! Like summaries, they are outside the catalog. So this job commits nothing, and a filter that is stale, missing or damaged
 //! only makes searches slower. `day` updates the objects of a day, `plan` chooses the next unit, and `build` writes it.
@@ -29,7 +29,6 @@ use std::{
 use futures::future::join;
 use skald_blob::BlobError;
 use skald_catalog::{Content, Entry, day_of, keys};
-use skald_model::SegmentFormat;
 use skald_segment::{SectionKey, SectionSpan, is_worth_summarising};
 
 use self::{build::Sections, day::Day};
@@ -50,11 +49,6 @@ const VERIFIED_BYTES_MAX: u64 = 256 << 20;
 
 /// Time from the review at the start to the first that verifies. A new process needs the bucket for its empty caches.
 const VERIFICATION_DELAY: Duration = Duration::from_secs(3600);
-
-/// Returns whether this compactor keeps window filters. If not, the review of summaries deletes them.
-pub(super) fn is_enabled(context: &Context) -> bool {
-    context.config.segment_format >= SegmentFormat::V2
-}
 
 /// A day that deserves window filters.
 struct LargeDay<'a> {
@@ -98,7 +92,7 @@ impl TransposeJob {
     ) -> Result<Option<FoldSummary>, CompactError> {
         let started = context.clock.now();
         let generation = context.state.generation();
-        if generation == 0 || !is_enabled(context) {
+        if generation == 0 {
             return Ok(None);
         }
         let is_delayed = self.first_review.is_none_or(|first| started < first + VERIFICATION_DELAY);

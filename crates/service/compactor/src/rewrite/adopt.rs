@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use futures::future::{try_join, try_join_all};
 use skald_copies::Overlaps;
+use skald_model::SegmentFormat;
 use skald_retention::{Retention, Visible};
 use skald_segment::{LabelFilter, Level, PACK_BYTES, SectionEntry, SectionIndex, is_worth_adopting, verify_checksums};
 
@@ -47,7 +48,7 @@ pub(super) fn candidates(
         let is_complete = match group.copying {
             Copying::Nothing => false,
             Copying::LargeFlushes => is_of_large_flush(input, &group.inputs) && packs.would_encode_like(index),
-            Copying::Encoded => !index.is_as_flushed() && index.format() == packs.format(),
+            Copying::Encoded => !index.is_as_flushed() && index.format() == SegmentFormat::NEWEST,
         };
         if is_complete
             && section.stored_bytes <= PACK_BYTES

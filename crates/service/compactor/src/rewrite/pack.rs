@@ -6,7 +6,7 @@ use bytes::Bytes;
 use skald_blob::{BlobError, BlobStore};
 use skald_catalog::{Entry, Shard, keys};
 use skald_limits::ChunkEncoding;
-use skald_model::{CommitVector, SegmentFormat, Timestamp};
+use skald_model::{CommitVector, Timestamp};
 use skald_runtime::blocking;
 use skald_segment::{
     Codec, Level, ObjectWriter, PACK_BYTES, SectionEntry, SectionIndex, SectionKey, WriteError, WriterOptions,
@@ -54,7 +54,6 @@ pub(super) struct PackSettings {
     pub(super) directory: Option<Arc<Path>>,
     /// Whether structured lines are stored as columns of their fields.
     pub(super) field_columns: bool,
-    pub(super) format: SegmentFormat,
 }
 
 /// The output of one task: the open pack, and the entries of the closed ones.
@@ -121,14 +120,9 @@ impl Packs {
         Ok(())
     }
 
-    /// The segment format of the packs.
-    pub(super) fn format(&self) -> SegmentFormat {
-        self.settings.format
-    }
-
     /// Returns whether the flushed section with this `index` is encoded as a new one would be.
     pub(super) fn would_encode_like(&self, index: &SectionIndex) -> bool {
-        index.is_complete(self.settings.format, self.codec(index.key()), self.settings.field_columns)
+        index.is_complete(self.codec(index.key()), self.settings.field_columns)
     }
 
     /// Ends the open section, if any, and adds one of at most [`PACK_BYTES`] as it is.
@@ -153,7 +147,7 @@ impl Packs {
         }
         let mut writer = ObjectWriter::new(
             Spool::new(self.settings.directory.clone()),
-            WriterOptions::complete(self.settings.field_columns).in_format(self.settings.format),
+            WriterOptions::complete(self.settings.field_columns),
         )?;
         if let Some(section) = self.section.clone() {
             let codec = self.codec(&section.key);

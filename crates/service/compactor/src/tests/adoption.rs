@@ -13,7 +13,7 @@ use rand::{RngExt, SeedableRng, rngs::StdRng};
 use skald_blob::Operation;
 use skald_catalog::{Entry, keys};
 use skald_limits::{ChunkEncoding, Period, StreamRetention};
-use skald_model::{Labels, Rows, RowsBuilder, SegmentFormat, Timestamp, Writer};
+use skald_model::{Labels, Rows, RowsBuilder, Timestamp, Writer};
 use skald_segment::{
     Codec, Directory, Located, SectionEntry, SectionIndex, SectionKey, WriterOptions, sort_rows, verify,
 };
@@ -258,7 +258,6 @@ fn hour_of_pods(hour: i64) -> (SectionKey, Rows) {
 #[tokio::test]
 async fn a_backfill_of_many_pods_keeps_its_windows_and_each_gets_a_full_text_index() {
     let mut cluster = cluster();
-    cluster.set_format(SegmentFormat::V2);
     cluster.config.merge.short_range_bytes_max = 1 << 20;
     cluster.flush_rows("i", 1, [hour_of_pods(0), hour_of_pods(2)]).await;
     cluster.flush_rows("i", 2, [hour_of_pods(3)]).await;
@@ -273,13 +272,10 @@ async fn a_backfill_of_many_pods_keeps_its_windows_and_each_gets_a_full_text_ind
 }
 
 #[tokio::test]
-async fn a_move_copies_an_encoded_section_unless_it_has_an_older_format_or_several_periods() {
+async fn a_move_copies_an_encoded_section_unless_it_has_several_periods() {
     let rule = StreamRetention { selector: "{app=\"100\"}".into(), priority: 1, period: Period::days(50_000) };
-    for (format, rules, copied) in
-        [(SegmentFormat::V2, vec![], 10_000), (SegmentFormat::V1, vec![], 0), (SegmentFormat::V2, vec![rule], 0)]
-    {
+    for (rules, copied) in [(vec![], 10_000), (vec![rule], 0)] {
         let mut cluster = cluster();
-        cluster.set_format(format);
         cluster.config.merge.short_range_bytes_max = 1 << 20;
         cluster.flush_rows("i", 1, [hour_of_pods(0), hour_of_pods(2)]).await;
         cluster.flush_rows("i", 2, [hour_of_pods(3)]).await;
@@ -288,11 +284,10 @@ async fn a_move_copies_an_encoded_section_unless_it_has_an_older_format_or_sever
 
         // The merge of the second window leaves the first one alone in its object.
         cluster.limits.lock().retention_stream = rules;
-        cluster.set_format(SegmentFormat::V2);
         let request = Request::post("/compactor/run?final=true").body(Body::empty()).unwrap();
         let body = cluster.compactor().router().oneshot(request).await.unwrap().into_body();
         let summary: serde_json::Value = serde_json::from_slice(&to_bytes(body, 1 << 16).await.unwrap()).unwrap();
-        assert_eq!([&summary["merges"], &summary["adopted_rows"]], [2, copied], "{format:?}: {summary}");
+        assert_eq!([&summary["merges"], &summary["adopted_rows"]], [2, copied], "{summary}");
         assert!(before.len() == 30_000 && folded(&cluster).await == before);
         assert_eq!(windows(&cluster).await[0], (2, true));
     }

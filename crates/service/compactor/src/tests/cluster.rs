@@ -15,7 +15,7 @@ use skald_blob::{BlobStore, MemoryStore};
 use skald_catalog::{Catalog, Content, FlushBody, FlushOutcome, RootCursor};
 use skald_limits::{DeletionMode, Limits, LimitsTable, Period};
 use skald_memory::Memory;
-use skald_model::{DEMOTED_VALUE, Labels, LogPosition, Rows, RowsBuilder, SegmentFormat, TenantId, Timestamp, Writer};
+use skald_model::{DEMOTED_VALUE, Labels, LogPosition, Rows, RowsBuilder, TenantId, Timestamp, Writer};
 use skald_ring::{COMPACTOR_RING, INGESTER_RING, Instance, RingConfig, Rings, State};
 use skald_runtime::{Clock, MonotonicClock};
 use skald_segment::{
@@ -33,9 +33,6 @@ pub(super) type Line = (&'static str, &'static str, i64, u64, String);
 
 /// Reading of the compactors' wall clocks.
 pub(super) const NOW_MS: u64 = 1_800_000_000_000;
-
-/// Buckets have both, and the same damage hits other parts of each.
-pub(super) const FORMATS: [SegmentFormat; 2] = [SegmentFormat::V1, SegmentFormat::V2];
 
 /// The offset in an object at which the timestamps of its first page begin.
 pub(super) const FIRST_PAGE_BYTE: usize = 8;
@@ -98,12 +95,6 @@ impl Cluster {
             gateway: None,
             next_id: Arc::new(AtomicU64::new(1)),
         }
-    }
-
-    /// Sets the format of later flushes, and of compactors that start later.
-    pub(super) fn set_format(&mut self, format: SegmentFormat) {
-        self.config.segment_format = format;
-        self.flush_options.format = format;
     }
 
     /// Starts a compactor with retention enabled. It runs only on request.

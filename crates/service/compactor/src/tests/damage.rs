@@ -9,7 +9,7 @@ use skald_model::{Timestamp, Writer};
 use skald_ring::{INGESTER_RING, Instance, LostLog, State};
 
 use super::{
-    cluster::{Cluster, FIRST_PAGE_BYTE, FORMATS, Line, NOW_MS},
+    cluster::{Cluster, FIRST_PAGE_BYTE, Line, NOW_MS},
     deletion::delete_api,
 };
 
@@ -129,17 +129,14 @@ async fn replicas_cover_a_flushed_object_anywhere_in_its_log() {
 
 #[tokio::test]
 async fn no_flipped_byte_stops_a_fold_or_drops_a_row_unrecorded() {
-    for format in FORMATS {
-        for at in 0.. {
-            let mut cluster = Cluster::without_replicas();
-            cluster.set_format(format);
-            cluster.flush_all("a", 1, &[line("t", 1)]).await;
-            if cluster.harm(&log("a", 1), Harm::Flip(at)).await.len() == at as usize {
-                break;
-            }
-            let is_open = cluster.round().await == [LossState::Open];
-            assert_eq!(cluster.rows().await, if is_open { "" } else { "t1" }, "byte {at} in format {format}");
+    for at in 0.. {
+        let cluster = Cluster::without_replicas();
+        cluster.flush_all("a", 1, &[line("t", 1)]).await;
+        if cluster.harm(&log("a", 1), Harm::Flip(at)).await.len() == at as usize {
+            break;
         }
+        let is_open = cluster.round().await == [LossState::Open];
+        assert_eq!(cluster.rows().await, if is_open { "" } else { "t1" }, "byte {at}");
     }
 }
 
@@ -214,40 +211,34 @@ async fn overlapping_losses_are_open_until_one_object_is_back() {
 
 #[tokio::test]
 async fn without_replicas_a_loss_is_open_until_the_object_is_back() {
-    for format in FORMATS {
-        for harm in HARMS {
-            let mut cluster = Cluster::without_replicas();
-            cluster.set_format(format);
-            cluster.flush_all("a", 1, &[line("t", 1), line("u", 1)]).await;
-            cluster.flush_all("a", 2, &[line("v", 2)]).await;
-            let intact = cluster.harm(&log("a", 1), harm).await;
-            assert_eq!(cluster.round().await, [LossState::Open], "{harm:?}");
-            let extents = cluster.content().await.root().losses[0].extents.clone();
-            let tenants: String = extents.iter().map(|extent| extent.tenant.as_ref().unwrap().as_str()).collect();
-            let expect = if harm == FIRST_PAGE { ["t", "u1 v2"] } else { ["tu", "v2"] };
-            assert_eq!([tenants, cluster.rows().await], expect, "{harm:?}");
-            cluster.put(&log("a", 1), intact).await;
-            assert_eq!(cluster.round().await, [LossState::Healed]);
-            assert_eq!(cluster.rows().await, "t1 u1 v2");
-        }
+    for harm in HARMS {
+        let cluster = Cluster::without_replicas();
+        cluster.flush_all("a", 1, &[line("t", 1), line("u", 1)]).await;
+        cluster.flush_all("a", 2, &[line("v", 2)]).await;
+        let intact = cluster.harm(&log("a", 1), harm).await;
+        assert_eq!(cluster.round().await, [LossState::Open], "{harm:?}");
+        let extents = cluster.content().await.root().losses[0].extents.clone();
+        let tenants: String = extents.iter().map(|extent| extent.tenant.as_ref().unwrap().as_str()).collect();
+        let expect = if harm == FIRST_PAGE { ["t", "u1 v2"] } else { ["tu", "v2"] };
+        assert_eq!([tenants, cluster.rows().await], expect, "{harm:?}");
+        cluster.put(&log("a", 1), intact).await;
+        assert_eq!(cluster.round().await, [LossState::Healed]);
+        assert_eq!(cluster.rows().await, "t1 u1 v2");
     }
 }
 
 #[tokio::test]
 async fn the_intact_pages_of_a_section_are_saved() {
-    for format in FORMATS {
-        let mut cluster = Cluster::without_replicas();
-        cluster.set_format(format);
-        let lines: Vec<Line> = (0..30).map(|at| ("t", "x", at, at as u64, "x".repeat(100_000))).collect();
-        cluster.flush_all("a", 1, &lines).await;
-        cluster.harm(&log("a", 1), FIRST_PAGE).await;
-        cluster.round().await;
-        let lost = cluster.content().await.root().losses[0].extents[0].clone();
-        let saved = cluster.folded().await.concat().len() as u64;
-        assert!(saved > 0);
-        assert_eq!(lost.rows, Some(30 - saved));
-        assert_eq!(lost.through, Timestamp(29 - saved as i64));
-    }
+    let cluster = Cluster::without_replicas();
+    let lines: Vec<Line> = (0..30).map(|at| ("t", "x", at, at as u64, "x".repeat(100_000))).collect();
+    cluster.flush_all("a", 1, &lines).await;
+    cluster.harm(&log("a", 1), FIRST_PAGE).await;
+    cluster.round().await;
+    let lost = cluster.content().await.root().losses[0].extents[0].clone();
+    let saved = cluster.folded().await.concat().len() as u64;
+    assert!(saved > 0);
+    assert_eq!(lost.rows, Some(30 - saved));
+    assert_eq!(lost.through, Timestamp(29 - saved as i64));
 }
 
 #[tokio::test]
@@ -266,48 +257,42 @@ async fn a_gap_that_gossip_does_not_show_is_not_sealed() {
 
 #[tokio::test]
 async fn the_output_of_a_fold_or_merge_is_made_again_from_its_inputs() {
-    for format in FORMATS {
-        for harm in HARMS {
-            for (flushes, expect) in [(1, "t1 u1 v9"), (2, "t1 t2 u1 u2 v9")] {
-                let mut cluster = Cluster::new();
-                cluster.set_format(format);
-                for seq in 1..=flushes {
-                    cluster.flush_all("ab", seq, &[line("t", seq as i64), line("u", seq as i64)]).await;
-                    cluster.round().await;
-                }
-                let object = cluster.objects().await.pop_first().unwrap();
-                cluster.flush_all("c", 1, &[line("v", 9)]).await;
+    for harm in HARMS {
+        for (flushes, expect) in [(1, "t1 u1 v9"), (2, "t1 t2 u1 u2 v9")] {
+            let cluster = Cluster::new();
+            for seq in 1..=flushes {
+                cluster.flush_all("ab", seq, &[line("t", seq as i64), line("u", seq as i64)]).await;
                 cluster.round().await;
-                cluster.harm(&object, harm).await;
-                // A listing shows the other kinds of damage.
-                if matches!(harm, Harm::Flip(_)) {
-                    cluster.report(&object).await;
-                }
-                assert_eq!(cluster.round().await, [LossState::Healed], "{harm:?}");
-                assert_eq!(cluster.rows().await, expect);
-                assert!(!cluster.objects().await.contains(&object));
             }
+            let object = cluster.objects().await.pop_first().unwrap();
+            cluster.flush_all("c", 1, &[line("v", 9)]).await;
+            cluster.round().await;
+            cluster.harm(&object, harm).await;
+            // A listing shows the other kinds of damage.
+            if matches!(harm, Harm::Flip(_)) {
+                cluster.report(&object).await;
+            }
+            assert_eq!(cluster.round().await, [LossState::Healed], "{harm:?}");
+            assert_eq!(cluster.rows().await, expect);
+            assert!(!cluster.objects().await.contains(&object));
         }
     }
 }
 
 #[tokio::test]
 async fn merges_go_around_a_folded_object_until_it_is_back() {
-    for format in FORMATS {
-        for harm in [Harm::Delete, Harm::Cut, FIRST_PAGE] {
-            let mut cluster = Cluster::new();
-            cluster.set_format(format);
-            let object = cluster.only_copy(&[line("t", 1)]).await;
-            let intact = cluster.harm(&object, harm).await;
-            for seq in 2..=3 {
-                cluster.flush_all("a", seq, &[line("t", 1), line("t", seq as i64)]).await;
-                assert_eq!(cluster.round().await, [LossState::Open], "{harm:?}");
-                assert_eq!(cluster.content().await.entries().count(), 2, "the damaged section, and one for the rest");
-            }
-            cluster.put(&object, intact).await;
-            assert_eq!(cluster.round().await, [LossState::Healed]);
-            assert_eq!(cluster.rows().await, "t1 t2 t3");
+    for harm in [Harm::Delete, Harm::Cut, FIRST_PAGE] {
+        let cluster = Cluster::new();
+        let object = cluster.only_copy(&[line("t", 1)]).await;
+        let intact = cluster.harm(&object, harm).await;
+        for seq in 2..=3 {
+            cluster.flush_all("a", seq, &[line("t", 1), line("t", seq as i64)]).await;
+            assert_eq!(cluster.round().await, [LossState::Open], "{harm:?}");
+            assert_eq!(cluster.content().await.entries().count(), 2, "the damaged section, and one for the rest");
         }
+        cluster.put(&object, intact).await;
+        assert_eq!(cluster.round().await, [LossState::Healed]);
+        assert_eq!(cluster.rows().await, "t1 t2 t3");
     }
 }
 

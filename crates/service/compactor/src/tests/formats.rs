@@ -1,6 +1,13 @@
-//! The segment format that jobs write, and the rewrite of older days.
+//! Jobs on stored objects of format 1, and on the parts that only format 2 has.
 
-use std::sync::Arc;
+use std::{
+    fs,
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
+};
 
 use axum::{
     body::{Body, to_bytes},
@@ -8,17 +15,17 @@ use axum::{
 };
 use bytes::Bytes;
 use serde_json::Value;
-use skald_blob::{BlobStore, MemoryStore, MeteredStore, Operation};
+use skald_blob::{BlobStore, FaultStore, MemoryStore, Operation};
 use skald_catalog::{Change, Entry, LossState, format_range, keys};
 use skald_model::{
     SegmentFormat::{self, V1, V2},
     Timestamp,
 };
-use skald_segment::{Column, Directory, Located, SectionIndex, WriterOptions};
+use skald_segment::{Column, Directory, Located, SectionIndex};
 use tower::ServiceExt;
 
 use super::{
-    cluster::{Cluster, Line},
+    cluster::Cluster,
     digits,
     site::{Harm, Site},
     summaries::commit,
@@ -26,6 +33,9 @@ use super::{
 use crate::Compactor;
 
 const DAY: i64 = 24 * 3600 * 1_000_000_000;
+
+/// A folded object of format 1, with a section of columns for each of several programs.
+const PROGRAMS: &[u8] = include_bytes!("../../../../core/segment/tests/samples/format-1-programs.seg");
 
 /// Returns the format of each folded section, in time order.
 async fn formats(cluster: &Cluster) -> Vec<SegmentFormat> {
@@ -51,56 +61,62 @@ async fn progress(compactor: &Compactor, method: &str, query: &str) -> [u64; 5] 
     ["done", "left", "unfolded", "unreadable", "rewritten"].map(|name| answer[name]["sections"].as_u64().unwrap())
 }
 
-/// Returns a site with three days in `format`, each in an object of its own.
-async fn three_days(format: SegmentFormat) -> Site {
+/// Returns a site with the stored bucket of format 1, and all its rows as written. It has a folded object for each of three
+/// days, of which the first has 16 sections, and a flushed object for the third.
+async fn stored_site() -> Site {
     let mut site = Site::new();
-    site.cluster.set_format(format);
-    for day in [2, 0, 1] {
-        site.write((0..20).map(|i| day * DAY + i)).await;
-        site.round().await;
+    let bucket = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../store/catalog/samples/format-1-bucket");
+    let mut paths = vec![bucket.clone()];
+    while let Some(path) = paths.pop() {
+        if path.is_dir() {
+            paths.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
+        } else {
+            let key = path.strip_prefix(&bucket).unwrap().to_str().unwrap();
+            site.store.put(key, fs::read(&path).unwrap().into()).await.unwrap();
+        }
     }
+    let time = |n: i64| Timestamp::from_secs(1_767_225_601 + n % 200 * 30).0 + n / 200 * DAY;
+    let row = |n: i64| format!(r#"fake shop {} {{"status":{},"id":"{n:032x}"}}"#, time(n), 200 + n % 4 * 100);
+    site.written = (0..600).map(row).collect();
     site
 }
 
 #[tokio::test]
-async fn days_are_rewritten_oldest_first_in_either_direction() {
-    for (old, new) in [(V1, V2), (V2, V1)] {
-        let mut site = three_days(old).await;
-        site.write([3 * DAY]).await;
-        assert_eq!(site.cluster.catalog.latest_format(&*site.cluster.content().await).await.unwrap(), old);
-        site.cluster.set_format(new);
-        // One object for each step.
-        site.cluster.config.merge.job_sections_max = 1;
-        let compactor = site.cluster.compactor();
-        assert_eq!(progress(&compactor, "GET", "").await, [0, 3, 1, 0, 0]);
-        assert_eq!(progress(&compactor, "POST", "start=1970-01-03T00:00:00Z").await, [1, 0, 1, 0, 1]);
-        assert_eq!(formats(&site.cluster).await, [old, old, new]);
-        assert_eq!(progress(&compactor, "POST", &format!("format={new}")).await, [2, 1, 1, 0, 1]);
-        assert_eq!(formats(&site.cluster).await, [new, old, new]);
+async fn days_are_rewritten_oldest_first() {
+    let mut site = stored_site().await;
+    // One object for each step.
+    site.cluster.config.merge.job_sections_max = 1;
+    let compactor = site.cluster.compactor();
+    assert_eq!(progress(&compactor, "GET", "").await, [0, 18, 1, 0, 0]);
+    assert_eq!(progress(&compactor, "POST", "start=2026-01-03T00:00:00Z").await, [1, 0, 1, 0, 1]);
+    assert_eq!(formats(&site.cluster).await[15..], [V1, V1, V2]);
+    assert_eq!(progress(&compactor, "POST", "format=2").await, [17, 1, 1, 0, 16]);
+    assert_eq!(formats(&site.cluster).await[15..], [V2, V1, V2]);
 
-        // Another compactor goes on.
-        let compactor = site.cluster.compactor();
-        assert_eq!(progress(&compactor, "POST", "").await, [3, 0, 1, 0, 1]);
-        assert_eq!(progress(&compactor, "POST", "").await, [3, 0, 1, 0, 0]);
-        compactor.run_now().await.unwrap();
-        assert_eq!(progress(&compactor, "GET", "").await, [4, 0, 0, 0, 0]);
-        assert_eq!((formats(&site.cluster).await, site.rows().await), (vec![new; 4], site.written.clone()));
-        assert_eq!(site.cluster.catalog.latest_format(&*site.cluster.content().await).await.unwrap(), new);
-        assert!(site.verify().await.losses.is_empty());
-    }
+    // Another compactor goes on.
+    let compactor = site.cluster.compactor();
+    assert_eq!(progress(&compactor, "POST", "").await, [18, 0, 1, 0, 1]);
+    assert_eq!(progress(&compactor, "POST", "").await, [18, 0, 1, 0, 0]);
+    compactor.run_now().await.unwrap();
+    assert_eq!(progress(&compactor, "GET", "").await, [18, 0, 0, 0, 0]);
+    assert_eq!((formats(&site.cluster).await, site.rows().await), (vec![V2; 18], site.written.clone()));
+    assert!(site.verify().await.losses.is_empty());
+}
+
+/// Stores a `sample` as a folded object, and returns its entries.
+async fn put_folded(cluster: &Cluster, sample: &'static [u8]) -> Vec<Entry> {
+    let object = Bytes::from_static(sample);
+    let Ok(Located::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { panic!() };
+    let name: Arc<str> = keys::segment_key(0, Timestamp(0), 1).into();
+    cluster.catalog.store().put(&name, object).await.unwrap();
+    directory.sections.into_iter().map(|section| Entry::new(name.clone(), section)).collect()
 }
 
 #[tokio::test]
 async fn stored_columns_of_format_1_are_merged_with_all_their_rows() {
-    let object = Bytes::from_static(include_bytes!("../../../../core/segment/tests/samples/format-1-programs.seg"));
-    let Ok(Located::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { panic!() };
-    let mut cluster = Cluster::new();
-    cluster.set_format(V2);
+    let cluster = Cluster::new();
     commit(&cluster, Change::default()).await;
-    assert_eq!(cluster.catalog.latest_format(&*cluster.content().await).await.unwrap(), V2, "an empty catalog");
-    let name: Arc<str> = keys::segment_key(0, Timestamp(0), 1).into();
-    cluster.catalog.store().put(&name, object).await.unwrap();
-    let added = Vec::from_iter(directory.sections.into_iter().map(|section| Entry::new(name.clone(), section)));
+    let added = put_folded(&cluster, PROGRAMS).await;
     let count = added.len();
     commit(&cluster, Change { added, ..Change::default() }).await;
     let rows = async || {
@@ -116,63 +132,79 @@ async fn stored_columns_of_format_1_are_merged_with_all_their_rows() {
 }
 
 #[tokio::test]
+async fn a_move_encodes_a_section_of_format_1_again() {
+    let cluster = Cluster::new();
+    commit(&cluster, Change::default()).await;
+    let mut added = put_folded(&cluster, PROGRAMS).await;
+    // The sections before the last are dead.
+    commit(&cluster, Change { added: Vec::from_iter(added.pop()), ..Change::default() }).await;
+    let rows = cluster.folded().await;
+    let summary = cluster.compactor().run_now().await.unwrap();
+    assert_eq!((summary.merges, summary.adopted_rows), (1, 0));
+    assert_eq!((formats(&cluster).await, cluster.folded().await), (vec![V2], rows));
+}
+
+#[tokio::test]
 async fn bad_requests_rewrite_nothing() {
-    let mut site = three_days(V1).await;
-    site.cluster.set_format(V2);
+    let site = stored_site().await;
     let compactor = site.cluster.compactor();
     for (query, status, text) in [
-        ("format=1", 409, "compactor.segment_format"),
+        ("format=1", 409, "1.3.0 is the last to write format 1"),
         ("start=yesterday", 400, "invalid start time"),
         ("start=1700000001&end=1700000000", 400, "start must be before end"),
     ] {
         let answer = call(&compactor, "POST", query).await;
         assert!(answer.0 == status && answer.1.contains(text), "{query}: {answer:?}");
     }
-    assert_eq!(formats(&site.cluster).await, [V1; 3]);
+    assert_eq!(formats(&site.cluster).await, [V1; 18]);
 }
 
 #[tokio::test]
 async fn a_damaged_object_is_reported_and_holds_up_no_other() {
     for harm in [Harm::Delete, Harm::Flip] {
-        let mut site = three_days(V2).await;
+        let site = stored_site().await;
         let oldest = site.cluster.content().await.entries().next().unwrap().object.clone();
         site.harm(&oldest, harm).await;
-        site.cluster.set_format(V1);
         let compactor = site.cluster.compactor();
         progress(&compactor, "POST", "").await;
-        assert_eq!(progress(&compactor, "POST", "").await[..4], [2, 0, 0, 1], "{harm:?}");
+        assert_eq!(progress(&compactor, "POST", "").await[..4], [2, 0, 1, 16], "{harm:?}");
     }
 }
 
 #[tokio::test]
-async fn only_sections_of_the_written_format_are_adopted() {
-    let lines: Vec<Line> = (0..30).map(|i| ("t", "x", i, 1, i.to_string().repeat(50_000))).collect();
-    for (flushed, written) in [(V1, V1), (V1, V2), (V2, V1), (V2, V2)] {
-        let mut cluster = Cluster::new();
-        cluster.set_format(written);
-        cluster.flush_options = WriterOptions::complete(true).in_format(flushed);
-        cluster.flush("a", 1, &lines).await;
-        let summary = cluster.compactor().run_now().await.unwrap();
-        assert_eq!(summary.adopted_rows, if flushed == written { 30 } else { 0 }, "{flushed} to {written}");
-        assert_eq!(formats(&cluster).await, [written]);
-    }
+async fn a_complete_flush_of_format_1_is_not_adopted() {
+    let object = Bytes::from_static(include_bytes!("../../../../core/segment/tests/samples/complete-flush.seg"));
+    let Ok(Located::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { panic!() };
+    let position = directory.commit.unwrap().position;
+    let cluster = Cluster::new();
+    cluster.catalog.register_writer(&position.writer).await.unwrap();
+    cluster.catalog.store().put(&keys::log_key(&position.writer, position.seq), object).await.unwrap();
+    let summary = cluster.compactor().run_now().await.unwrap();
+    assert_eq!((summary.rows, summary.adopted_rows), (600, 0));
+    assert_eq!(formats(&cluster).await, [V2]);
 }
 
 #[tokio::test]
 async fn a_merge_of_lanes_takes_few_requests() {
-    let store = Arc::new(MeteredStore::new(Arc::new(MemoryStore::new())));
+    let store = Arc::new(FaultStore::new(Arc::new(MemoryStore::new()), 0));
     let mut cluster = Cluster::on(store.clone());
-    cluster.set_format(V2);
     cluster.window_ns = DAY;
     let line = |i: i64| format!(r#"{{"status":{},"took":{},"id":"{}"}}"#, 200 + i % 3, i * 31 % 997, digits(i as u64));
-    cluster.flush("a", 1, &(0..12_000).map(|i| ("t", "x", i, 1, line(i))).collect::<Vec<_>>()).await;
-    cluster.compactor().run_now().await.unwrap();
-    let rows = cluster.folded().await;
-    cluster.set_format(V1);
-    let before = store.stats().of(Operation::GetRange).requests;
-    assert_eq!(progress(&cluster.compactor(), "POST", "").await, [1, 0, 0, 0, 1]);
-    let requests = store.stats().of(Operation::GetRange).requests - before;
-    assert!(requests <= 10, "{requests} requests");
+    let lines: Vec<_> = (0..12_000).map(|i| ("t", "x", i, 1, line(i))).collect();
+    cluster.flush("a", 1, &lines).await;
+    let compactor = cluster.compactor();
+    compactor.run_now().await.unwrap();
+    let (rows, folded) = (cluster.folded().await, cluster.objects().await.pop_first().unwrap());
+    // These copies make a merge read the whole section.
+    cluster.flush("a", 2, &lines).await;
+    let requests = Arc::new(AtomicUsize::new(0));
+    let counted = requests.clone();
+    store.set_hook(move |operation, key| {
+        counted.fetch_add(usize::from(operation == Operation::GetRange && *key == *folded), Relaxed);
+        Box::pin(async {})
+    });
+    assert_eq!(compactor.run_now().await.unwrap().merges, 1);
+    assert!((2..=10).contains(&requests.load(Relaxed)), "{requests:?} requests");
     assert_eq!(cluster.folded().await, rows);
 }
 
@@ -194,7 +226,6 @@ async fn a_damaged_directory_of_paths_and_damaged_copies_are_written_again() {
 
 async fn is_healed_without_a_copy(column: Column) {
     let mut site = Site::new();
-    site.cluster.set_format(V2);
     site.cluster.window_ns = DAY;
     site.cluster.config.field_columns = true;
     // Copies get a part of the page's size, so the lines need values that hardly compress.

@@ -8,7 +8,7 @@ use skald_limits::Period;
 use skald_model::{TenantId, Timestamp, Writer};
 
 use super::{
-    cluster::{FORMATS, NOW_MS},
+    cluster::NOW_MS,
     deletion::delete_api,
     site::{HARMS, Harm, ROOT_COPY, Site},
     sizes::{days_ago, four_days},
@@ -96,44 +96,38 @@ async fn only_the_unreadable_page_is_given_up() {
 
 #[tokio::test]
 async fn a_folded_object_is_given_up_only_without_a_copy() {
-    for format in FORMATS {
-        for (harm, has_copy) in HARMS.into_iter().flat_map(|harm| [(harm, false), (harm, true)]) {
-            let mut site = Site::new();
-            site.cluster.set_format(format);
-            site.write([1, 2]).await;
-            site.round().await;
-            if !has_copy {
-                site.settle().await;
-                site.written.clear();
-            }
-            site.harm(&site.keys("seg/").await[0], harm).await;
-            assert_eq!(rows_given_up(&site.repair(0).await), Some(if has_copy { 0 } else { 2 }), "{harm:?}");
-            site.round().await;
-            assert_eq!(site.rows().await, site.written, "{harm:?}");
-            assert_eq!(site.verify().await.losses, [], "{harm:?}");
+    for (harm, has_copy) in HARMS.into_iter().flat_map(|harm| [(harm, false), (harm, true)]) {
+        let mut site = Site::new();
+        site.write([1, 2]).await;
+        site.round().await;
+        if !has_copy {
+            site.settle().await;
+            site.written.clear();
         }
+        site.harm(&site.keys("seg/").await[0], harm).await;
+        assert_eq!(rows_given_up(&site.repair(0).await), Some(if has_copy { 0 } else { 2 }), "{harm:?}");
+        site.round().await;
+        assert_eq!(site.rows().await, site.written, "{harm:?}");
+        assert_eq!(site.verify().await.losses, [], "{harm:?}");
     }
 }
 
 #[tokio::test]
 async fn an_object_that_changes_after_the_plan_loses_no_further_rows() {
-    for format in FORMATS {
-        let mut site = Site::new();
-        site.cluster.set_format(format);
-        site.cluster.flush("a", 1, &[("t", "x", 1, 1, "one".to_owned()), ("u", "x", 1, 1, "two".to_owned())]).await;
-        site.settle().await;
-        let key = site.keys("seg/").await.remove(0);
-        let intact = site.store.get(&key).await.unwrap();
-        site.harm(&key, Harm::Flip).await;
-        let repair = site.repairer(0);
-        let steps = repair.plan(&site.verify().await).await.unwrap();
-        site.harm(&key, Harm::Delete).await;
-        assert!(matches!(repair.apply(&steps[0]).await, Err(CatalogError::Unplanned { .. })));
-        site.store.put(&key, intact).await.unwrap();
-        repair.apply(&steps[0]).await.unwrap();
-        assert_eq!(site.rows().await, ["t x 1 one", "u x 1 two"]);
-        assert_eq!(site.states().await, [LossState::Healed]);
-    }
+    let site = Site::new();
+    site.cluster.flush("a", 1, &[("t", "x", 1, 1, "one".to_owned()), ("u", "x", 1, 1, "two".to_owned())]).await;
+    site.settle().await;
+    let key = site.keys("seg/").await.remove(0);
+    let intact = site.store.get(&key).await.unwrap();
+    site.harm(&key, Harm::Flip).await;
+    let repair = site.repairer(0);
+    let steps = repair.plan(&site.verify().await).await.unwrap();
+    site.harm(&key, Harm::Delete).await;
+    assert!(matches!(repair.apply(&steps[0]).await, Err(CatalogError::Unplanned { .. })));
+    site.store.put(&key, intact).await.unwrap();
+    repair.apply(&steps[0]).await.unwrap();
+    assert_eq!(site.rows().await, ["t x 1 one", "u x 1 two"]);
+    assert_eq!(site.states().await, [LossState::Healed]);
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use prometheus_client::registry::Registry;
 use skald_catalog::keys;
-use skald_model::{Labels, RowsBuilder, SegmentFormat, Timestamp, Writer};
+use skald_model::{Labels, RowsBuilder, Timestamp, Writer};
 use skald_ring::PROTOCOL;
 use skald_segment::WriterOptions;
 use tokio::time::{Instant, sleep};
@@ -26,10 +26,9 @@ async fn flush(site: &Site, seq: u64) {
 }
 
 /// The round trips of three forced rounds: a fold with its summary, a fold and a merge of two slices, and no work.
-async fn round_trips(format: SegmentFormat, compactors: usize) -> Vec<u128> {
+async fn round_trips(compactors: usize) -> Vec<u128> {
     let mut site = Site::new();
     site.cluster.flush_options = WriterOptions::complete(true);
-    site.cluster.set_format(format);
     site.cluster.config.part_bytes = 1 << 20;
     site.cluster.rings.send_replace(Arc::new(rings(&vec![PROTOCOL; compactors])));
     let team: Vec<_> = (0..compactors)
@@ -57,16 +56,13 @@ async fn round_trips(format: SegmentFormat, compactors: usize) -> Vec<u128> {
 
 #[tokio::test(start_paused = true)]
 async fn a_fold_takes_six_round_trips_and_so_does_a_merge() {
-    assert_eq!(round_trips(SegmentFormat::V1, 1).await, [8, 13, 3]);
     // The first round also writes window filters, and the second deletes them.
-    assert_eq!(round_trips(SegmentFormat::V2, 1).await, [8 + 5, 13 + 4, 3]);
+    assert_eq!(round_trips(1).await, [8 + 5, 13 + 4, 3]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn four_compactors_that_commit_at_once_take_short_turns() {
     // The winner of each turn varies, and with it the number of roots that the others have to read.
-    for (format, limits) in [(SegmentFormat::V1, [20, 26, 7]), (SegmentFormat::V2, [33, 32, 9])] {
-        let counts = round_trips(format, 4).await;
-        assert!(counts.iter().zip(limits).all(|(&count, limit)| count <= limit), "{counts:?} in format {format}");
-    }
+    let counts = round_trips(4).await;
+    assert!(counts.iter().zip([33, 32, 9]).all(|(&count, limit)| count <= limit), "{counts:?}");
 }

@@ -3,10 +3,7 @@
 use skald_blob::BlobStore;
 use skald_catalog::{GRACE, LossState, matches_checksums};
 
-use super::{
-    cluster::FORMATS,
-    site::{HARMS, Site},
-};
+use super::site::{HARMS, Site};
 
 #[tokio::test]
 async fn inputs_stay_until_their_damaged_output_is_healed() {
@@ -35,20 +32,17 @@ async fn inputs_stay_until_their_damaged_output_is_healed() {
 
 #[tokio::test]
 async fn the_checksums_show_every_flipped_bit_that_costs_rows() {
-    for format in FORMATS {
-        let mut site = Site::new();
-        site.cluster.set_format(format);
-        let lines: Vec<_> = (0..200).map(|at| ("t", "x", at, 1, format!("level=info took={}ms", at % 7))).collect();
-        site.cluster.flush("a", 1, &lines).await;
-        site.round().await;
-        let live = site.verify().await.live.remove(0);
-        let intact = site.store.get(&live.key).await.unwrap();
-        assert!(matches_checksums(&live.sections, &intact));
-        for at in 0..intact.len() {
-            let mut body = intact.to_vec();
-            body[at] ^= 1 << (at % 8);
-            let body = body.into();
-            assert!(!matches_checksums(&live.sections, &body) || skald_segment::verify(&body).rows == 200, "byte {at}");
-        }
+    let site = Site::new();
+    let lines: Vec<_> = (0..200).map(|at| ("t", "x", at, 1, format!("level=info took={}ms", at % 7))).collect();
+    site.cluster.flush("a", 1, &lines).await;
+    site.round().await;
+    let live = site.verify().await.live.remove(0);
+    let intact = site.store.get(&live.key).await.unwrap();
+    assert!(matches_checksums(&live.sections, &intact));
+    for at in 0..intact.len() {
+        let mut body = intact.to_vec();
+        body[at] ^= 1 << (at % 8);
+        let body = body.into();
+        assert!(!matches_checksums(&live.sections, &body) || skald_segment::verify(&body).rows == 200, "byte {at}");
     }
 }

@@ -146,7 +146,6 @@ impl Site {
             ids: Arc::new(move || next_id.fetch_add(1, Ordering::Relaxed).into()),
             spare_replicas,
             field_columns: true,
-            segment_format: self.cluster.config.segment_format,
         }
     }
 

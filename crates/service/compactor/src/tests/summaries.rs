@@ -5,7 +5,7 @@ use std::sync::Arc;
 use skald_blob::{BlobStore, MemoryStore};
 use skald_catalog::{Change, CommitId, Entry, RootOutcome, keys};
 use skald_memory::Memory;
-use skald_model::{CommitVector, SegmentFormat, TimeSet, Timestamp, Writer, imported};
+use skald_model::{CommitVector, TimeSet, Timestamp, Writer, imported};
 use skald_segment::{Level, ObjectWriter, Resolution, Summary, WriterOptions, sort_rows};
 
 use super::{
@@ -87,7 +87,7 @@ async fn only_the_times_of_possible_copies_are_inexact() {
             let store: std::sync::Arc<dyn BlobStore> = std::sync::Arc::new(MemoryStore::new());
             let first = section(&*store, 0, 1, &["a pod=1 1 x -", "a pod=1 5 x -", "a pod=1 9 x -"]).await;
             let second = section(&*store, 1, run, &[text]).await;
-            let output = Output { store: &store, format: SegmentFormat::NEWEST, memory: &Memory::unlimited() };
+            let output = Output { store: &store, memory: &Memory::unlimited() };
             if is_continued {
                 assert!(update_summary(output, "s", &[&first]).await.unwrap());
             }

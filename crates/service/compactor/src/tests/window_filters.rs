@@ -10,7 +10,7 @@ use std::{
 
 use skald_blob::{BlobStore, MemoryStore};
 use skald_catalog::{Change, Entry, day_of, keys};
-use skald_model::{CommitVector, Labels, RowsBuilder, SegmentFormat, Timestamp, Writer};
+use skald_model::{CommitVector, Labels, RowsBuilder, Timestamp, Writer};
 use skald_runtime::Clock;
 use skald_segment::{Level, ObjectWriter, SectionSpan, TextFilters, UnitList, WriterOptions};
 
@@ -22,8 +22,7 @@ use super::{
 
 /// Stores a folded section with text filters in an object of its own.
 pub(crate) async fn section(store: &dyn BlobStore, number: u128) -> Entry {
-    let format = if number.is_multiple_of(2) { SegmentFormat::V1 } else { SegmentFormat::V2 };
-    let options = WriterOptions { format, text_filters: TextFilters::Full, ..WriterOptions::default() };
+    let options = WriterOptions { text_filters: TextFilters::Full, ..WriterOptions::default() };
     let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
     writer.begin_section(key(), Level::FOLDED, 1, CommitVector::from_iter([(Writer::new("i").unwrap(), 1)])).unwrap();
     let labels = Labels::from_pairs([("app", format!("app{number}").as_str())]);
@@ -66,8 +65,7 @@ async fn check(cluster: &Cluster, entries: &[Entry]) -> Vec<String> {
     objects.into_iter().collect()
 }
 
-async fn run(cluster: &mut Cluster, format: SegmentFormat) {
-    cluster.config.segment_format = format;
+async fn run(cluster: &Cluster) {
     cluster.compactor_with(false).run_now().await.unwrap();
 }
 
@@ -76,7 +74,7 @@ async fn filters_are_written_replaced_repaired_and_deleted() {
     let age_ms = Arc::new(AtomicI64::new(0));
     let written_ago = age_ms.clone();
     let clock = Clock::new(move || (NOW_MS as i64 - written_ago.load(Relaxed)) * 1_000_000);
-    let mut cluster = Cluster::on(Arc::new(MemoryStore::with_clock(clock)));
+    let cluster = Cluster::on(Arc::new(MemoryStore::with_clock(clock)));
     let store = &*cluster.catalog.store().clone();
     commit(&cluster, Change::default()).await;
     let mut entries = Vec::new();
@@ -88,7 +86,7 @@ async fn filters_are_written_replaced_repaired_and_deleted() {
     {
         let removed = entries[removed].iter().map(Entry::key).collect();
         commit(&cluster, Change { added: entries[added].to_vec(), removed, ..Change::default() }).await;
-        run(&mut cluster, SegmentFormat::V2).await;
+        run(&cluster).await;
         check(&cluster, &entries[covered]).await;
     }
 
@@ -97,25 +95,21 @@ async fn filters_are_written_replaced_repaired_and_deleted() {
         let mut bytes = store.get(&object).await.unwrap().to_vec();
         bytes[20] ^= 1;
         store.put(&object, bytes.into()).await.unwrap();
-        run(&mut cluster, SegmentFormat::V2).await;
+        run(&cluster).await;
         check(&cluster, live).await;
         store.delete(std::slice::from_ref(&object)).await.unwrap();
         let stray = format!("{object}-left-by-a-crash");
         store.put(&stray, "x".into()).await.unwrap();
-        run(&mut cluster, SegmentFormat::V2).await;
+        run(&cluster).await;
         assert!(store.head(&stray).await.is_ok(), "its writer may still run");
         age_ms.store(15 * 60_000, Relaxed);
         store.put(&stray, "x".into()).await.unwrap();
         age_ms.store(0, Relaxed);
-        run(&mut cluster, SegmentFormat::V2).await;
+        run(&cluster).await;
         check(&cluster, live).await;
     }
 
-    run(&mut cluster, SegmentFormat::V1).await;
-    check(&cluster, &[]).await;
-    run(&mut cluster, SegmentFormat::V2).await;
-    check(&cluster, live).await;
     commit(&cluster, Change { removed: live.iter().map(Entry::key).collect(), ..Change::default() }).await;
-    run(&mut cluster, SegmentFormat::V2).await;
+    run(&cluster).await;
     check(&cluster, &[]).await;
 }

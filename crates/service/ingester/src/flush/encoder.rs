@@ -109,7 +109,6 @@ impl Flusher {
         let encoding = Encoding {
             position: LogPosition { writer: self.dir.manifest().writer, seq: entry.seq },
             run_id: entry.flush_id,
-            format: self.sections.format,
             field_columns: self.sections.field_columns,
             bytes_max: self.object_bytes_max,
         };

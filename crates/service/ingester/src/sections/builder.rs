@@ -4,7 +4,7 @@ use std::{collections::HashSet, ops::Range, sync::Arc};
 
 use skald_memory::Part;
 use skald_memtable::Memtable;
-use skald_model::{LogPosition, SegmentFormat, TenantId};
+use skald_model::{LogPosition, TenantId};
 use skald_runtime::blocking;
 use skald_segment::{FLUSHED_GROUP_BYTES, GROWN_PAGE_BYTES};
 use skald_wal::WalDir;
@@ -90,9 +90,8 @@ impl Builder {
     fn encode(&self, memtable: &Arc<Memtable>, tenant: &TenantId, offsets: Range<u64>) -> Option<MemoryObject> {
         let bytes_max = self.room(memtable).min(2 * (offsets.end - offsets.start));
         let reservation = self.tables.memory.share(Part::Rows);
-        let format = self.sections.format;
         let page_bytes = GROWN_PAGE_FACTOR * (offsets.end - offsets.start).min(GROWN_PAGE_BYTES as u64);
-        let held_bytes = if format == SegmentFormat::V1 { 0 } else { FLUSHED_GROUP_BYTES.min(bytes_max) + page_bytes };
+        let held_bytes = FLUSHED_GROUP_BYTES.min(bytes_max) + page_bytes;
         if !reservation.hold_if_free(WRITER_BYTES + held_bytes + bytes_max) {
             return None;
         }
@@ -100,7 +99,7 @@ impl Builder {
         let manifest = self.dir.manifest();
         // Readers only need to see that the rows were pushed. The flush records their real position.
         let position = LogPosition { writer: manifest.writer, seq: manifest.committed + 1 };
-        let encoding = Encoding { position, run_id: id, format, field_columns: self.sections.field_columns, bytes_max };
+        let encoding = Encoding { position, run_id: id, field_columns: self.sections.field_columns, bytes_max };
         let windows = WindowRows::of(memtable, tenant, offsets);
         let inputs = windows.into_iter().flat_map(|rows| self.sections.complete(tenant, rows)).collect();
         let (bytes, directory) = encoding.write_in_memory(inputs, None).ok()?;

@@ -304,8 +304,7 @@ fn is_empty(recovered: &Recovered) -> bool {
 fn log_writer(parts: &IngesterParts<'_>, catalog: Catalog) -> LogWriter {
     let running = parts.lifecycler.roster.as_ref().and_then(Roster::running_cluster);
     let proposed = ClusterId(running.map_or_else(|| random128(&parts.entropy), |tag| tag.0));
-    let log =
-        LogWriter::new(catalog, parts.monotonic.clone(), GRACE, proposed).with_format(parts.settings.segment_format);
+    let log = LogWriter::new(catalog, parts.monotonic.clone(), GRACE, proposed);
     match parts.settings.bucket {
         BucketKind::Directory { created_ms } => log.with_directory_created_at(created_ms),
         BucketKind::Remote | BucketKind::Memory => log,

@@ -26,8 +26,7 @@ async fn flushed_sections(world: &World, codec: Codec) -> Vec<(i64, bool)> {
     for entry in &directory.sections {
         assert_eq!(entry.run_id, directory.commit.as_ref().unwrap().flush_id);
         let index = SectionIndex::decode(entry, &slice(&object, entry.index.start, entry.index.end)).unwrap();
-        assert_eq!(index.format(), world.format);
-        sections.push((entry.rows as i64, index.is_complete(world.format, codec, world.field_columns)));
+        sections.push((entry.rows as i64, index.is_complete(codec, world.field_columns)));
     }
     sections
 }
@@ -57,17 +56,15 @@ async fn sections_are_complete_if_a_fold_adopts_them_or_queries_read_them() {
 
 #[tokio::test]
 async fn a_pause_anticipates_the_flush_with_the_configured_form() {
-    for format in [SegmentFormat::V1, SegmentFormat::V2] {
-        let mut world = World { format, field_columns: false, ..World::new(1) };
-        world.limits.chunk_encoding = ChunkEncoding::Lz4;
-        let ingester = world.start().await;
-        let mut pushed = push_lines(&ingester, 1, adopted_kilobytes()).await;
-        pause_until_encoded(&world, &ingester).await;
-        pushed.extend(push_lines(&ingester, 100_000, 10).await);
-        ingester.flush().await;
-        assert_eq!(flushed_sections(&world, Codec::Lz4).await, [(adopted_kilobytes(), true), (10, false)]);
-        assert!(world.bucket_rows().await == pushed);
-    }
+    let mut world = World { field_columns: false, ..World::new(1) };
+    world.limits.chunk_encoding = ChunkEncoding::Lz4;
+    let ingester = world.start().await;
+    let mut pushed = push_lines(&ingester, 1, adopted_kilobytes()).await;
+    pause_until_encoded(&world, &ingester).await;
+    pushed.extend(push_lines(&ingester, 100_000, 10).await);
+    ingester.flush().await;
+    assert_eq!(flushed_sections(&world, Codec::Lz4).await, [(adopted_kilobytes(), true), (10, false)]);
+    assert!(world.bucket_rows().await == pushed);
 }
 
 /// An index gateway that keeps the last directory that it was told.
@@ -108,13 +105,8 @@ async fn gateways_get_the_directory_of_an_earlier_upload_with_other_bytes() {
     let file = tables.frozen()[0].file().unwrap();
 
     // The earlier upload was encoded on two threads.
-    let encoding = Encoding {
-        position: file.position.clone(),
-        run_id: file.flush_id,
-        format: SegmentFormat::NEWEST,
-        field_columns: true,
-        bytes_max: u64::MAX,
-    };
+    let encoding =
+        Encoding { position: file.position.clone(), run_id: file.flush_id, field_columns: true, bytes_max: u64::MAX };
     let inputs = encoding.encode_ahead(vec![SectionInput::Complete(rows, Codec::Lz4)], 2).unwrap();
     let (object, stored) = encoding.write_in_memory(inputs, file.directory.commit.clone()).unwrap();
     assert_eq!([stored.sections.len(), file.directory.sections.len()], [2, 1]);

@@ -18,8 +18,6 @@ const LOOKUP_BYTES_MAX: u64 = 160 << 20;
 
 /// The state of a process's reads of window filters.
 pub(crate) struct WindowFilters {
-    /// False if no compactor writes any, so that searches need not ask for them.
-    pub(crate) may_exist: bool,
     /// Bytes of stripes that one task may hold.
     pub(crate) lookup_bytes_max: u64,
     /// Let the tasks of a query share their fetches.
@@ -31,7 +29,6 @@ impl WindowFilters {
     /// Creates the state of a process that may use `memory` bytes.
     pub(super) fn new(cache: Arc<dyn Cache>, memory: u64) -> Self {
         Self {
-            may_exist: false,
             lookup_bytes_max: LOOKUP_BYTES_MAX.min(memory / MEMORY_PART),
             list_reads: ReadThrough::new(Arc::new(TieredCache::new(Vec::new()))),
             stripe_reads: ReadThrough::new(cache),

@@ -129,7 +129,7 @@ fn kept(query: &str, rows: &[Row]) -> Vec<i64> {
     rows.iter().filter(&mut keeps).map(|row| row.time).collect()
 }
 
-in_both_formats!(queries_find_any_bytes_wherever_they_are);
+#[tokio::test]
 async fn queries_find_any_bytes_wherever_they_are() {
     let rows = rows();
     let locations: [fn(usize) -> Vec<Location>; 4] =

@@ -7,16 +7,17 @@ use std::sync::{
 
 use futures::{FutureExt, future::BoxFuture};
 use skald_blob::Operation;
-use skald_model::{Labels, RowsBuilder, SegmentFormat, TenantId, Timestamp};
+use skald_model::{Labels, RowsBuilder, TenantId, Timestamp};
 use skald_server::Workers;
 use skald_wire::pb;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
-    fakes::{FORMAT, Location, Row, SECOND, WINDOW, World, row},
+    fakes::{Location, PAGE_BYTES, Row, SECOND, WINDOW, World, row},
     log_task,
 };
 use crate::{
+    StoreCost,
     cpu::{self, Compute},
     error::Failure,
     exec,
@@ -31,7 +32,7 @@ fn many_rows() -> Vec<(Row, Vec<Location>)> {
         char::from(b'A' + ((state >> 33) % 58) as u8)
     };
     let mut line = || (0..1_000).map(|_| letter()).collect::<String>();
-    (0..6_000).map(|i| (row("a", WINDOW + i * SECOND, i as u64, &line()), vec![Location::Folded])).collect()
+    (0..6_000).map(|i| (row("a", WINDOW + i * SECOND, i as u64, &line()), vec![Location::Flushed(1)])).collect()
 }
 
 /// Returns the storage of `world`, with no retention and no delete requests.
@@ -68,13 +69,14 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
         async move { assert!(exec::metric(&attempt, &task.into()).await.is_err()) }.boxed()
     };
     let rows = many_rows();
-    // Only without lanes is each step one request, so that the requests show when the window is full.
-    FORMAT.set(SegmentFormat::V1);
+    // With one page in each group, each step is one request, so that the requests show when the window is full.
+    PAGE_BYTES.set(256);
     // `stuck_call` is the first bucket request that hangs; request 1 fetches the index and later ones fetch pages.
     // `ahead` is the number of concurrent fetches that fill the window.
     let (stuck_call, ahead) = (4, 2);
     for (name, run) in [("log", log), ("metric", metric)] {
         let mut world = World::new(&rows).await;
+        world.fetcher_mut().thresholds.store = StoreCost::BUCKET;
         world.fetcher_mut().thresholds.read_ahead_bytes = 5 << 19;
         let calls = Arc::new(AtomicUsize::new(0));
         let (sender, mut stuck) = mpsc::channel::<()>(1);

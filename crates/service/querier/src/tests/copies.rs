@@ -38,7 +38,7 @@ fn history(seed: u64) -> Vec<(Row, Vec<Location>)> {
     rows
 }
 
-in_both_formats!(answers_equal_those_of_one_merged_section);
+#[tokio::test]
 async fn answers_equal_those_of_one_merged_section() {
     for seed in 0..24 {
         let rows = history(seed);
@@ -65,7 +65,7 @@ async fn answers_equal_those_of_one_merged_section() {
     }
 }
 
-in_both_formats!(rows_without_copies_are_counted_in_indexes);
+#[tokio::test]
 async fn rows_without_copies_are_counted_in_indexes() {
     // A flushed section has streams a and b at the seconds 2, 4 to 40. One more row, and the rows counted in indexes.
     for (app, second, line, location, expect) in [

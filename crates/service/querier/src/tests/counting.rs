@@ -52,7 +52,7 @@ const QUERIES: [&str; 9] = [
     "sum(count_over_time({app=\"a\"}[RANGE])) / sum(bytes_over_time({app=\"a\"}[RANGE]))",
 ];
 
-in_both_formats!(indexes_and_rows_give_the_same_numbers);
+#[tokio::test]
 async fn indexes_and_rows_give_the_same_numbers() {
     let in_memory = World::new(&rows(|_| vec![Location::Memory(0)])).await;
     let folded = World::new(&rows(|_| vec![Location::Folded])).await;
@@ -78,7 +78,7 @@ async fn indexes_and_rows_give_the_same_numbers() {
     }
 }
 
-in_both_formats!(pages_are_read_only_where_steps_cut_minutes);
+#[tokio::test]
 async fn pages_are_read_only_where_steps_cut_minutes() {
     let world = World::new(&rows(|_| vec![Location::Folded])).await;
     let end = WINDOW + 235 * MINUTE;
@@ -96,8 +96,8 @@ async fn pages_are_read_only_where_steps_cut_minutes() {
     assert_eq!(answer[0].1[0].1, "1400");
 }
 
-in_both_formats!(any_range_is_counted_as_its_rows_are);
 /// Covers range boundaries within minutes, between rows and far from any row.
+#[tokio::test]
 async fn any_range_is_counted_as_its_rows_are() {
     let in_memory = World::new(&rows(|_| vec![Location::Memory(0)])).await;
     let folded = World::new(&rows(|_| vec![Location::Folded])).await;
@@ -121,7 +121,7 @@ async fn any_range_is_counted_as_its_rows_are() {
     }
 }
 
-in_both_formats!(a_delete_request_costs_only_the_rows_that_it_tests);
+#[tokio::test]
 async fn a_delete_request_costs_only_the_rows_that_it_tests() {
     let end = WINDOW + 240 * MINUTE;
     let query = "sum by (app) (count_over_time({app=~\".+\"}[10m]))";

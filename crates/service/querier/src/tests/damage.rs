@@ -28,7 +28,7 @@ async fn the_other_replica_answers_unless_an_ingester_is_silent() {
     }
 }
 
-in_both_formats!(bad_bytes_leave_the_cache_when_the_object_is_intact);
+#[tokio::test]
 async fn bad_bytes_leave_the_cache_when_the_object_is_intact() {
     for divisor in [1, 4] {
         let world = World::new(&rows(|_| vec![Location::Folded])).await;

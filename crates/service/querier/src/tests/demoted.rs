@@ -185,10 +185,8 @@ async fn retention_hides_the_same_rows() {
 #[tokio::test]
 async fn shards_make_up_the_whole() {
     let worlds = Worlds::new(6).await;
-    for name in ["folded in format 1", "folded in format 2"] {
-        let (_, world) = worlds.demoted.iter().find(|(layout, _)| layout == name).unwrap();
-        compare_shards(world, &worlds.ordinary).await;
-    }
+    let (_, world) = worlds.demoted.iter().find(|(layout, _)| layout == "folded").unwrap();
+    compare_shards(world, &worlds.ordinary).await;
 }
 
 async fn compare_shards(world: &World, ordinary: &World) {
@@ -236,7 +234,7 @@ fn pods(app: &str, count: usize, is_demoted: bool, pod: impl Fn(usize) -> String
     (0..count).map(|i| (one(i), vec![Location::Folded])).collect()
 }
 
-in_both_formats!(a_query_for_one_value_skips_pages);
+#[tokio::test]
 async fn a_query_for_one_value_skips_pages() {
     let world = World::new(&pods("a", 2_000, true, |i| format!("p{:02}", i / 100))).await;
     let stats =
@@ -248,7 +246,7 @@ async fn a_query_for_one_value_skips_pages() {
     }
 }
 
-in_both_formats!(rows_are_counted_from_the_index_unless_their_demoted_label_is_used);
+#[tokio::test]
 async fn rows_are_counted_from_the_index_unless_their_demoted_label_is_used() {
     let rows = [pods("a", 300, true, |i| format!("p{}", i % 3)), pods("b", 200, false, |i| format!("p{}", i % 2))];
     let world = World::new(&rows.concat()).await;
@@ -263,7 +261,7 @@ async fn rows_are_counted_from_the_index_unless_their_demoted_label_is_used() {
     }
 }
 
-in_both_formats!(listings_are_bounded_and_count_every_row);
+#[tokio::test]
 async fn listings_are_bounded_and_count_every_row() {
     const EXTRA: usize = 50;
     let world = World::new(&pods("a", Listing::RESTORED_MAX + EXTRA, true, |i| format!("p{i}"))).await;

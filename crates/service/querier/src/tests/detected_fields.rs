@@ -1,11 +1,10 @@
-//! Format 2 finds the fields that the lines have, although its shapes hide some.
+//! A survey of columns finds the fields that the lines have, although their shapes hide some.
 
-use skald_model::SegmentFormat;
 use skald_wire::pb::{self, survey_task::Question};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
-    fakes::{FORMAT, Location, PAGE_BYTES, Row, SECOND, WINDOW, World, row},
+    fakes::{Location, PAGE_BYTES, Row, SECOND, WINDOW, World, row},
     sketches::{shown, survey, task},
 };
 
@@ -54,8 +53,7 @@ pub(super) fn containers(i: u64, n: u64) -> String {
     format!(r#"{{"id":{},"attr":{{"{}":{},"in":{{"{rare}":"x"}}}},"list":[{list}]}}"#, n % 800, word(n % 31), n % 40)
 }
 
-async fn world(format: SegmentFormat, location: Location, rows: impl Iterator<Item = Row>) -> World {
-    FORMAT.set(format);
+async fn world(location: Location, rows: impl Iterator<Item = Row>) -> World {
     PAGE_BYTES.set(64 << 10);
     World::new(&Vec::from_iter(rows.map(|row| (row, vec![location])))).await
 }
@@ -69,7 +67,7 @@ fn names(outcome: &pb::SurveyOutcome) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn format_2_finds_the_fields_of_the_lines() {
+async fn columns_have_the_fields_of_the_lines() {
     let cases: [(Generator, &[&str]); 5] = [
         (request, &["kind"]),
         (prose, &["bab", "a"]),
@@ -79,22 +77,22 @@ async fn format_2_finds_the_fields_of_the_lines() {
     ];
     for (line, listed) in cases {
         let rows = || (0..ROWS).map(|i| row_of("a", i, line));
-        let lines = world(SegmentFormat::V1, Location::Memory(0), rows()).await;
-        let text = world(SegmentFormat::V1, Location::Folded, rows()).await;
-        let format_2 = world(SegmentFormat::V2, Location::Folded, rows()).await;
+        let lines = world(Location::Memory(0), rows()).await;
+        let text = world(Location::Flushed(1), rows()).await;
+        let columns = world(Location::Folded, rows()).await;
         for name in listed.iter().copied().map(Some).chain([None]) {
             // A list that is cut off would depend on the order in which the values are met.
             let fields = pb::FieldsRequest { name: name.map(str::to_owned), limit: ROWS, all: false, own_names: false };
             let uncut = pb::SurveyTask { question: Some(Question::Fields(fields)), ..task(ALL, None) };
             let expect = survey(&lines, &uncut).await.0.fields;
-            let found = survey(&format_2, &uncut).await.0.fields;
+            let found = survey(&columns, &uncut).await.0.fields;
             assert!(!expect.is_empty(), "{name:?}");
             assert!(found == expect, "{name:?}: {:?} instead of {:?}", shown(&found), shown(&expect));
         }
 
         // This budget covers all pages, but not the parsing of all lines.
         let thinned = pb::SurveyTask { bytes_max: 1 << 20, ..task(ALL, None) };
-        let (before, after) = (survey(&text, &thinned).await.0, survey(&format_2, &thinned).await.0);
+        let (before, after) = (survey(&text, &thinned).await.0, survey(&columns, &thinned).await.0);
         let lost: Vec<&str> = names(&before).into_iter().filter(|name| !names(&after).contains(name)).collect();
         assert!(lost.is_empty(), "{lost:?}");
     }
@@ -118,7 +116,7 @@ fn pod(i: u64) -> Row {
 
 #[tokio::test]
 async fn pods_that_share_their_pages_have_only_their_own_fields() {
-    let world = world(SegmentFormat::V2, Location::Folded, (0..40_000).map(pod)).await;
+    let world = world(Location::Folded, (0..40_000).map(pod)).await;
     let whole = task("{team=\"true\"}", None);
     let (expect, _) = survey(&world, &whole).await;
     assert!(!expect.sampled);

@@ -115,7 +115,7 @@ async fn run(world: &World, retention: Retention, task: Task) -> Vec<String> {
     })
 }
 
-in_both_formats!(rows_are_hidden_by_their_own_metadata_wherever_they_are);
+#[tokio::test]
 async fn rows_are_hidden_by_their_own_metadata_wherever_they_are() {
     let rows: Vec<(Row, i64)> = (0..590).map(row_and_period).collect();
     let kept = rows.iter().filter(|(row, minutes)| row.time >= NOW - minutes * MINUTE);

@@ -21,9 +21,7 @@ use skald_cache::{MemoryCache, MemoryConfig};
 use skald_config::LimitsHandle;
 use skald_logql_engine::{LogEntries, LogEntry};
 use skald_memory::Memory;
-use skald_model::{
-    CommitVector, DEMOTED_VALUE, Labels, Rows, RowsBuilder, SegmentFormat, TenantId, Timestamp, Writer, imported,
-};
+use skald_model::{CommitVector, DEMOTED_VALUE, Labels, Rows, RowsBuilder, TenantId, Timestamp, Writer, imported};
 use skald_outliers::{Gateways, Outliers};
 use skald_ring::{Health, INDEX_GATEWAY_RING, INGESTER_RING, Instance, RingConfig, RingView, Rings, State};
 use skald_runtime::Clock;
@@ -50,9 +48,7 @@ pub(super) const TENANT: &str = "t";
 const INGESTERS: usize = 3;
 
 thread_local! {
-    /// The segment format of all objects that the running test writes. Set by `in_both_formats!`.
-    pub(super) static FORMAT: Cell<SegmentFormat> = const { Cell::new(SegmentFormat::NEWEST) };
-    /// The size of their pages.
+    /// The size of the pages that the running test writes.
     pub(super) static PAGE_BYTES: Cell<usize> = const { Cell::new(512) };
 }
 
@@ -173,24 +169,11 @@ impl World {
         let mut world = Self { executor, bucket, rings, health, ingesters, gateway };
         // The pages of tests are too few to be shared among workers otherwise.
         world.fetcher_mut().thresholds.alone_for = Duration::ZERO;
-        if FORMAT.get() == SegmentFormat::V2 {
-            // The sections of tests are too small to be read in stages otherwise.
-            world.fetcher_mut().thresholds.store.round_trip_bytes = 0;
-            // Their lines have so few shapes that a search would often be cheaper than the index.
-            world.fetcher_mut().thresholds.full_text_gain_min = 0;
-        }
+        // The sections of tests are too small to be read in stages otherwise.
+        world.fetcher_mut().thresholds.store.round_trip_bytes = 0;
+        // Their lines have so few shapes that a search would often be cheaper than the index.
+        world.fetcher_mut().thresholds.full_text_gain_min = 0;
         world
-    }
-
-    /// Returns a world for each format, so that a test computes a costly reference once for both.
-    pub(super) async fn of_each_format(rows: &[(Row, Vec<Location>)]) -> Vec<(SegmentFormat, Self)> {
-        let mut worlds = Vec::new();
-        for format in [SegmentFormat::V1, SegmentFormat::V2] {
-            let usual = FORMAT.replace(format);
-            worlds.push((format, Self::new(rows).await));
-            FORMAT.set(usual);
-        }
-        worlds
     }
 
     /// Returns the fetcher, to change its limits before the first task.
@@ -433,7 +416,6 @@ async fn put(
     let text_filters = if histogram { TextFilters::Full } else { TextFilters::None };
     // Uncompressed pages are large enough to make filters worth reading. Lines with fields become columns.
     let options = WriterOptions {
-        format: FORMAT.get(),
         page_bytes: PAGE_BYTES.get(),
         codec: Codec::None,
         keep_arrivals,

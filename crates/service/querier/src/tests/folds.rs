@@ -119,7 +119,7 @@ async fn expect_rows(world: &World, tenant: &str, rows: &[Row]) -> u64 {
     outcome.stats.unwrap().bucket_requests
 }
 
-in_both_formats!(sections_with_equal_entries_share_no_bytes);
+#[tokio::test]
 async fn sections_with_equal_entries_share_no_bytes() {
     for level in [Level::FLUSHED, Level::FOLDED] {
         let (mut world, _) = empty_world().await;
@@ -136,7 +136,7 @@ async fn sections_with_equal_entries_share_no_bytes() {
     }
 }
 
-in_both_formats!(tenants_with_equal_sections_share_no_bytes);
+#[tokio::test]
 async fn tenants_with_equal_sections_share_no_bytes() {
     let (mut world, cache) = empty_world().await;
     let flush = |tenant| Packed::encode(&format!("log/{tenant}"), tenant, Level::FLUSHED, 1, &[saying("one")]);
@@ -147,8 +147,8 @@ async fn tenants_with_equal_sections_share_no_bytes() {
     }
 }
 
-in_both_formats!(a_fold_renews_no_value_and_a_rewrite_leaves_the_old_ones_unused);
 /// The tiers remove a value at a fixed time after it was written or last used, which is what erases its lines.
+#[tokio::test]
 async fn a_fold_renews_no_value_and_a_rewrite_leaves_the_old_ones_unused() {
     let (rows, other) = (saying("secret"), vec![row("b", WINDOW + 1, 1, "other")]);
     // A delete request and a repair drop rows, and a merge adds some. All keep the sources.
@@ -174,7 +174,7 @@ async fn a_fold_renews_no_value_and_a_rewrite_leaves_the_old_ones_unused() {
     }
 }
 
-in_both_formats!(bad_bytes_from_one_copy_of_a_section_give_way_to_another);
+#[tokio::test]
 async fn bad_bytes_from_one_copy_of_a_section_give_way_to_another() {
     let rows = saying("one");
     let flushed = Packed::encode("log/w0/1", TENANT, Level::FLUSHED, 1, std::slice::from_ref(&rows));

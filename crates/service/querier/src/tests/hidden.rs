@@ -49,7 +49,7 @@ async fn deleted_rows_are_hidden_and_the_limit_is_filled_with_others() {
     }
 }
 
-in_both_formats!(expired_rows_are_hidden_exactly_at_the_limit);
+#[tokio::test]
 async fn expired_rows_are_hidden_exactly_at_the_limit() {
     let rows = rows(mixed_locations);
     let world = World::new(&rows).await;
@@ -94,7 +94,7 @@ async fn listed_apps(world: &World) -> Vec<String> {
     values.labels
 }
 
-in_both_formats!(emptied_streams_leave_listings_and_deleted_rows_leave_statistics);
+#[tokio::test]
 async fn emptied_streams_leave_listings_and_deleted_rows_leave_statistics() {
     let middle = WINDOW + 5_000 * SECOND;
     let stages: [fn(usize) -> Vec<Location>; 3] =

@@ -9,12 +9,11 @@ use std::{
 };
 
 use futures::FutureExt;
-use skald_model::SegmentFormat;
 use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
 use tokio::sync::watch;
 
 use super::{
-    fakes::{FORMAT, Location, PAGE_BYTES, Row, SECOND, WINDOW, World, row, shown},
+    fakes::{Location, PAGE_BYTES, Row, SECOND, WINDOW, World, row, shown},
     log_task,
 };
 
@@ -39,8 +38,7 @@ fn rows() -> Vec<(Row, Vec<Location>)> {
     (0..ROWS).map(|i| (one(i), vec![Location::Folded])).collect()
 }
 
-async fn world(format: SegmentFormat, rows: &[(Row, Vec<Location>)], round_trip_bytes: u64) -> World {
-    FORMAT.set(format);
+async fn world(rows: &[(Row, Vec<Location>)], round_trip_bytes: u64) -> World {
     PAGE_BYTES.set(64 << 10);
     let mut world = World::new(rows).await;
     world.fetcher_mut().thresholds.store.round_trip_bytes = round_trip_bytes;
@@ -102,12 +100,10 @@ async fn late_materialisation_the_read_ahead_and_further_workers_change_no_resul
         tasks.extend([600, 610].map(|step_seconds| metric(query, step_seconds)));
     }
     let rows = rows();
-    let mut worlds = vec![world(SegmentFormat::V1, &rows, u64::MAX).await];
+    let mut worlds = vec![world(&rows, u64::MAX).await];
     worlds[0].fetcher_mut().thresholds.alone_for = Duration::MAX;
-    for (format, read_ahead_bytes) in
-        [(SegmentFormat::V1, 1 << 20), (SegmentFormat::V2, 1 << 30), (SegmentFormat::V2, 1)]
-    {
-        let mut late = world(format, &rows, 0).await;
+    for read_ahead_bytes in [1 << 30, 1] {
+        let mut late = world(&rows, 0).await;
         late.fetcher_mut().thresholds.read_ahead_bytes = read_ahead_bytes;
         worlds.push(late);
     }
@@ -129,7 +125,7 @@ async fn late_materialisation_the_read_ahead_and_further_workers_change_no_resul
 async fn a_query_takes_few_requests_for_only_the_columns_that_it_asks_about() {
     let rows = rows();
     let everything = metric("sum(bytes_over_time(S | line_format `{{ __line__ | upper }}` []))", 600);
-    let stored = world(SegmentFormat::V2, &rows, 0).await.stats(everything).await.fetched_bucket_bytes;
+    let stored = world(&rows, 0).await.stats(everything).await.fetched_bucket_bytes;
     // The task, and the most that it may take: percent of the stored bytes, requests, and entries of the cache.
     for (task, percent_max, requests_max, entries_max) in [
         (metric("sum by (status) (count_over_time(S | json []))", 600), 8, 8, 30),
@@ -140,7 +136,7 @@ async fn a_query_takes_few_requests_for_only_the_columns_that_it_asks_about() {
         (log("!= `:404`", true, 30), 25, 30, 30),
         (log("| search `404`", true, 30), 40, 20, 40),
     ] {
-        let mut world = world(SegmentFormat::V2, &rows, 0).await;
+        let mut world = world(&rows, 0).await;
         // One step at a time. Neighbours share blocks, so the number of requests depends on which of them asks first.
         world.fetcher_mut().thresholds.read_ahead_bytes = 1;
         let stats = world.stats(task.clone()).await;
@@ -158,28 +154,24 @@ async fn the_pages_between_the_windows_of_a_graph_are_not_read() {
         let seconds = rows.iter().map(|(row, _)| (row.time - WINDOW - 1) / SECOND % 3600);
         seconds.filter(|&second| second >= 3600 - range_seconds).count() as f64
     };
-    for format in [SegmentFormat::V1, SegmentFormat::V2] {
-        let mut pages_read = Vec::new();
-        for range_seconds in [3600, 70] {
-            let task = metric(&format!("sum(count_over_time(S | json | took >= 0 [{range_seconds}s]))"), 3600);
-            let outcome = world(format, &rows, 0).await.outcome(task).await;
-            let Some(Outcome::Metric(result)) = outcome.outcome else { panic!("{outcome:?}") };
-            assert_eq!(result.series[0].values.iter().sum::<f64>(), in_windows(range_seconds));
-            pages_read.push(outcome.stats.unwrap().pages_read);
-        }
-        // Each of the four windows lies in at most two pages.
-        assert!(pages_read[0] > 60 && pages_read[1] <= 8, "{format:?}: {pages_read:?}");
+    let mut pages_read = Vec::new();
+    for range_seconds in [3600, 70] {
+        let task = metric(&format!("sum(count_over_time(S | json | took >= 0 [{range_seconds}s]))"), 3600);
+        let outcome = world(&rows, 0).await.outcome(task).await;
+        let Some(Outcome::Metric(result)) = outcome.outcome else { panic!("{outcome:?}") };
+        assert_eq!(result.series[0].values.iter().sum::<f64>(), in_windows(range_seconds));
+        pages_read.push(outcome.stats.unwrap().pages_read);
     }
+    // Each of the four windows lies in at most two pages.
+    assert!(pages_read[0] > 60 && pages_read[1] <= 8, "{pages_read:?}");
 }
 
 #[tokio::test]
 async fn a_repeated_scan_reads_nothing_from_the_bucket() {
     let task = metric("sum by (status) (count_over_time(S | json []))", 600);
-    for format in [SegmentFormat::V1, SegmentFormat::V2] {
-        let world = world(format, &rows(), 0).await;
-        assert!(world.stats(task.clone()).await.bucket_requests > 0);
-        assert_eq!(world.stats(task.clone()).await.bucket_requests, 0, "{format:?}");
-    }
+    let world = world(&rows(), 0).await;
+    assert!(world.stats(task.clone()).await.bucket_requests > 0);
+    assert_eq!(world.stats(task.clone()).await.bucket_requests, 0);
 }
 
 /// The bucket answers no request for pages until those of all sections are waiting.
@@ -188,23 +180,21 @@ async fn the_pages_of_many_sections_take_one_round_trip() {
     const SECTIONS: usize = 50;
     let one = |i: usize| (row("a", WINDOW + i as i64 * 7_200 * SECOND + 1, 0, "line"), vec![Location::Folded]);
     let end_ns = WINDOW + SECTIONS as i64 * 7_200 * SECOND;
-    for format in [SegmentFormat::V1, SegmentFormat::V2] {
-        let world = world(format, &(0..SECTIONS).map(one).collect::<Vec<_>>(), 0).await;
-        let task = |stages: &str| {
-            let query = format!("sum(count_over_time({{app=\"a\"}} {stages} [100h]))");
-            Task::Metric(pb::MetricTask { query, start_ns: end_ns, end_ns, ..Default::default() })
-        };
-        // This loads the indexes, and needs no page.
-        assert_eq!(world.stats(task("")).await.pages_read, 0);
-        let (arrived, all_arrived) = (Arc::new(AtomicUsize::new(0)), Arc::new(watch::Sender::new(false)));
-        world.bucket.set_hook(move |_, _| {
-            if arrived.fetch_add(1, Ordering::Relaxed) + 1 == SECTIONS {
-                all_arrived.send_replace(true);
-            }
-            let mut gate = all_arrived.subscribe();
-            async move { drop(gate.wait_for(|is_open| *is_open).await) }.boxed()
-        });
-        let stats = tokio::time::timeout(Duration::from_secs(30), world.stats(task("!= `x`"))).await;
-        assert_eq!(stats.expect("all requests are sent at once").bucket_requests, SECTIONS as u64, "{format:?}");
-    }
+    let world = world(&(0..SECTIONS).map(one).collect::<Vec<_>>(), 0).await;
+    let task = |stages: &str| {
+        let query = format!("sum(count_over_time({{app=\"a\"}} {stages} [100h]))");
+        Task::Metric(pb::MetricTask { query, start_ns: end_ns, end_ns, ..Default::default() })
+    };
+    // This loads the indexes, and needs no page.
+    assert_eq!(world.stats(task("")).await.pages_read, 0);
+    let (arrived, all_arrived) = (Arc::new(AtomicUsize::new(0)), Arc::new(watch::Sender::new(false)));
+    world.bucket.set_hook(move |_, _| {
+        if arrived.fetch_add(1, Ordering::Relaxed) + 1 == SECTIONS {
+            all_arrived.send_replace(true);
+        }
+        let mut gate = all_arrived.subscribe();
+        async move { drop(gate.wait_for(|is_open| *is_open).await) }.boxed()
+    });
+    let stats = tokio::time::timeout(Duration::from_secs(30), world.stats(task("!= `x`"))).await;
+    assert_eq!(stats.expect("all requests are sent at once").bucket_requests, SECTIONS as u64);
 }

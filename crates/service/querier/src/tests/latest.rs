@@ -9,8 +9,8 @@ use super::{
     lines, log_task,
 };
 
-in_both_formats!(the_latest_pages_of_busy_streams_share_requests);
 /// The limit takes a few lines of each stream, so their pages are fetched together.
+#[tokio::test]
 async fn the_latest_pages_of_busy_streams_share_requests() {
     const STREAMS: i64 = 20;
     let at = |i: i64| (row(&format!("app-{:02}", i % STREAMS), WINDOW + i * SECOND, 0, "x"), vec![Location::Folded]);
@@ -22,8 +22,8 @@ async fn the_latest_pages_of_busy_streams_share_requests() {
     assert!(times.collect::<BTreeSet<_>>().into_iter().eq(5900..6000));
 }
 
-in_both_formats!(the_latest_lines_are_in_few_pages);
 /// Agents send a few lines of each stream every few minutes, and a page has the lines of one stream.
+#[tokio::test]
 async fn the_latest_lines_are_in_few_pages() {
     const STREAMS: i64 = 50;
     let burst = |at: i64| {

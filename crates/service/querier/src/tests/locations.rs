@@ -8,7 +8,7 @@ use super::{
     lines, log_task, mixed_locations, rows,
 };
 
-in_both_formats!(rows_are_deduplicated_across_all_locations);
+#[tokio::test]
 async fn rows_are_deduplicated_across_all_locations() {
     let rows = rows(mixed_locations);
     let world = World::new(&rows).await;
@@ -21,14 +21,14 @@ async fn rows_are_deduplicated_across_all_locations() {
     assert_eq!(count(&world).await, 1_400.0);
 }
 
-in_both_formats!(folded_rows_are_counted_from_the_columns_needed);
+#[tokio::test]
 async fn folded_rows_are_counted_from_the_columns_needed() {
     let rows = rows(|_| vec![Location::Folded]);
     let world = World::new(&rows).await;
     assert_eq!(count(&world).await, 1_400.0);
 }
 
-in_both_formats!(a_limit_takes_the_first_rows_of_the_direction);
+#[tokio::test]
 async fn a_limit_takes_the_first_rows_of_the_direction() {
     let rows = rows(mixed_locations);
     let world = World::new(&rows).await;
@@ -47,7 +47,7 @@ async fn a_limit_takes_the_first_rows_of_the_direction() {
     }
 }
 
-in_both_formats!(equal_timestamps_keep_the_order_of_arrival);
+#[tokio::test]
 async fn equal_timestamps_keep_the_order_of_arrival() {
     // A thousand lines with one timestamp. Some have metadata, which splits the streams of the result.
     for locations in [
@@ -95,7 +95,7 @@ async fn freshness_follows_commits_and_memory() {
     assert_eq!(fresh(&folded).await, hidden, "results from before the request are out of date for ever");
 }
 
-in_both_formats!(streams_are_exact_and_duplicates_count_once);
+#[tokio::test]
 async fn streams_are_exact_and_duplicates_count_once() {
     let rows = rows(|i| match i % 3 {
         0 => vec![Location::Memory(0), Location::Memory(1), Location::Memory(2)],

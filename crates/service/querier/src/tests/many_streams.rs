@@ -8,14 +8,14 @@ use std::{
 
 use futures::FutureExt;
 use skald_memory::{Memory, Part};
-use skald_model::{Labels, SegmentFormat};
+use skald_model::Labels;
 use skald_wire::{
     labels_from_bytes,
     pb::{self, query_task::Task, task_outcome::Outcome},
 };
 use tokio::sync::Notify;
 
-use super::fakes::{FORMAT, Location, Row, SECOND, WINDOW, World, row, shown_of};
+use super::fakes::{Location, Row, SECOND, WINDOW, World, row, shown_of};
 
 const PODS: i64 = 6000;
 const END: i64 = WINDOW + 7200 * SECOND;
@@ -66,7 +66,7 @@ async fn totals(world: &World, query: &str, step_secs: i64) -> BTreeMap<Labels, 
         .collect()
 }
 
-in_both_formats!(answers_equal_those_of_the_rows);
+#[tokio::test]
 async fn answers_equal_those_of_the_rows() {
     let world = world().await;
     world.delete(r#"{pod="p-8"}"#, WINDOW, END);
@@ -125,9 +125,8 @@ async fn answers_equal_those_of_the_rows() {
     assert_eq!(BTreeMap::from_iter(summed), sizes);
 }
 
-/// Returns a world of format 2 whose process has `limit` bytes, and no cache of decoded indexes.
+/// Returns a world whose process has `limit` bytes, and no cache of decoded indexes.
 async fn small_world(limit: u64) -> World {
-    FORMAT.set(SegmentFormat::V2);
     let mut world = world().await;
     world.executor.fetcher.caches.indexes.disable();
     Arc::get_mut(&mut world.executor).unwrap().memory = Memory::new(limit);

@@ -17,7 +17,7 @@ fn metric_task(query: &str) -> pb::MetricTask {
     pb::MetricTask { query: query.into(), start_ns: ALL.end - 1, end_ns: ALL.end - 1, ..Default::default() }
 }
 
-in_both_formats!(every_kind_of_query_has_each_row_once);
+#[tokio::test]
 async fn every_kind_of_query_has_each_row_once() {
     let rows = rows(mixed_locations);
     for reads in [Reads::Succeed, Reads::FailAfter(0), Reads::FailAfter(3), Reads::ReturnZeros, Reads::ReturnNothing] {
@@ -40,7 +40,7 @@ async fn rows_that_are_only_in_a_dropped_section_are_sent_instead() {
     assert_eq!(lines(&world, log_task(true, 5_000)).await.len(), 1_400);
 }
 
-in_both_formats!(sections_are_counted_sharded_and_cached_like_stored_ones);
+#[tokio::test]
 async fn sections_are_counted_sharded_and_cached_like_stored_ones() {
     let world = World::new(&rows(|i| vec![Location::Memory(i % 3)])).await;
     (0..3).for_each(|ingester| world.encode_memory(ingester, UNFLUSHED, Reads::Succeed));

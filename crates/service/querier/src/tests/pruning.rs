@@ -7,7 +7,7 @@ use super::{
     lines, log_task, rows,
 };
 
-in_both_formats!(stored_bytes_are_fetched_once);
+#[tokio::test]
 async fn stored_bytes_are_fetched_once() {
     let world = World::new(&rows(|_| vec![Location::Folded])).await;
     let first = world.stats(Task::Log(log_task(false, 5_000))).await;
@@ -17,7 +17,7 @@ async fn stored_bytes_are_fetched_once() {
     assert_eq!(first.rows, second.rows);
 }
 
-in_both_formats!(text_filters_spare_pages_and_lose_no_line);
+#[tokio::test]
 async fn text_filters_spare_pages_and_lose_no_line() {
     let names = ["alpha", "kappa", "gamma", "delta", "epsilon", "omicron"];
     // Each line fills a page of its own, and has few distinct words for its size.

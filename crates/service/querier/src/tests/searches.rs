@@ -58,7 +58,7 @@ fn cases() -> Vec<(String, Vec<usize>)> {
     ]
 }
 
-in_both_formats!(words_are_found_in_each_part_of_a_record_by_reading_few_pages);
+#[tokio::test]
 async fn words_are_found_in_each_part_of_a_record_by_reading_few_pages() {
     let world = world(true, |_| vec![Location::Folded]).await;
     for (text, expect) in cases() {
@@ -68,7 +68,7 @@ async fn words_are_found_in_each_part_of_a_record_by_reading_few_pages() {
     }
 }
 
-in_both_formats!(without_metadata_a_search_reads_what_a_line_filter_reads);
+#[tokio::test]
 async fn without_metadata_a_search_reads_what_a_line_filter_reads() {
     let world = world(false, |_| vec![Location::Folded]).await;
     let (expect, by_filter) = found(&world, &format!("|~ `(?i){}`", word(77))).await;

@@ -48,7 +48,7 @@ pub(super) fn sizes(rows: &[(Row, Vec<Location>)], range: Range<i64>) -> Sizes {
     rows.streams().map(|(labels, own)| (labels.clone(), (own.len() as u64, rows.slice(own).raw_bytes()))).collect()
 }
 
-in_both_formats!(each_row_counts_once_at_every_stage);
+#[tokio::test]
 async fn each_row_counts_once_at_every_stage() {
     use Location::{Flushed, Folded, Memory};
     let stages: [fn(usize) -> Vec<Location>; 6] = [
@@ -68,7 +68,7 @@ async fn each_row_counts_once_at_every_stage() {
     }
 }
 
-in_both_formats!(folded_data_needs_pages_only_where_the_range_cuts_a_stream);
+#[tokio::test]
 async fn folded_data_needs_pages_only_where_the_range_cuts_a_stream() {
     // Each row fills a page, and together they are too large to be measured. Their times are uneven.
     let line = "x".repeat(100_000);
@@ -81,7 +81,7 @@ async fn folded_data_needs_pages_only_where_the_range_cuts_a_stream() {
     assert!(pages <= 2, "{pages}");
 }
 
-in_both_formats!(many_cut_streams_are_estimated_without_pages);
+#[tokio::test]
 async fn many_cut_streams_are_estimated_without_pages() {
     let long = "x".repeat(20_000);
     for (streams, is_estimated) in [(500, false), (600, true)] {

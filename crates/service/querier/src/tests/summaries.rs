@@ -126,7 +126,7 @@ async fn answers(attempt: &Arc<Attempt>, number: u64) -> Vec<String> {
     answers
 }
 
-in_both_formats!(answers_equal_those_of_the_sections_under_retention_and_deletes);
+#[tokio::test]
 async fn answers_equal_those_of_the_sections_under_retention_and_deletes() {
     let worlds = worlds().await;
     let stages = [
@@ -151,7 +151,7 @@ async fn answers_equal_those_of_the_sections_under_retention_and_deletes() {
     }
 }
 
-in_both_formats!(portions_return_each_line_once_and_in_order);
+#[tokio::test]
 async fn portions_return_each_line_once_and_in_order() {
     let worlds = worlds().await;
     for (backward, limit) in [(false, 5000), (true, 5000), (false, 110), (true, 30)] {
@@ -162,7 +162,7 @@ async fn portions_return_each_line_once_and_in_order() {
     }
 }
 
-in_both_formats!(one_request_for_each_window_serves_counts_and_listings);
+#[tokio::test]
 async fn one_request_for_each_window_serves_counts_and_listings() {
     let rows = folded();
     let summaries = World::new(&rows).await.summaries(LATE_RUN, &TimeSet::new()).await;
@@ -184,7 +184,7 @@ async fn one_request_for_each_window_serves_counts_and_listings() {
     }
 }
 
-in_both_formats!(many_sections_without_a_summary_are_sharded_before_any_is_opened);
+#[tokio::test]
 async fn many_sections_without_a_summary_are_sharded_before_any_is_opened() {
     let mut rows = folded();
     for (number, (_, locations)) in rows.iter_mut().enumerate() {

@@ -113,7 +113,7 @@ pub(super) async fn run_query(world: &World, task: pb::SurveyTask) -> pb::Survey
     }
 }
 
-in_both_formats!(fields_are_the_same_wherever_rows_are);
+#[tokio::test]
 async fn fields_are_the_same_wherever_rows_are() {
     let [in_memory, others @ ..] = worlds().await;
     let found = run_query(&in_memory, task("{app=\"b\"}", fields(None))).await.fields;
@@ -353,7 +353,7 @@ async fn the_heads_of_unread_pages_give_all_values_of_their_dictionaries() {
     assert!(!values(few).await.contains(&value(3000)));
 }
 
-in_both_formats!(deleted_and_expired_rows_show_nowhere);
+#[tokio::test]
 async fn deleted_and_expired_rows_show_nowhere() {
     let shows = |outcome: pb::SurveyOutcome| {
         format!("{outcome:?}").contains("secret") || outcome.counts.iter().any(|counts| !counts.lines.is_empty())
@@ -380,7 +380,7 @@ async fn deleted_and_expired_rows_show_nowhere() {
     }
 }
 
-in_both_formats!(an_identifier_in_metadata_is_found_in_its_page_alone);
+#[tokio::test]
 async fn an_identifier_in_metadata_is_found_in_its_page_alone() {
     let trace = |i: usize| format!("{:016x}", xxh3_64(&i.to_le_bytes()));
     // Distinct lines make pages cost more than their filters.

@@ -7,7 +7,7 @@ use super::{
     mixed_locations, rows,
 };
 
-in_both_formats!(large_tasks_come_back_as_shards_that_make_up_the_whole);
+#[tokio::test]
 async fn large_tasks_come_back_as_shards_that_make_up_the_whole() {
     let world = World::new(&rows(mixed_locations)).await;
     let end_ns = WINDOW + 14_400 * SECOND - 1;
@@ -33,7 +33,7 @@ async fn large_tasks_come_back_as_shards_that_make_up_the_whole() {
     assert!(matches!(world.run(Task::Metric(pb::MetricTask { query, ..task(5_000) })).await, Outcome::Metric(_)));
 }
 
-in_both_formats!(large_tasks_tell_whether_their_pages_span_several_splits);
+#[tokio::test]
 async fn large_tasks_tell_whether_their_pages_span_several_splits() {
     for (gap_ns, is_long) in [(SECOND, false), (1000 * SECOND, true)] {
         let rows = ["a", "b"].into_iter().flat_map(|app| (0..7).map(move |i| row(app, WINDOW + i * gap_ns, 0, "line")));
@@ -53,7 +53,7 @@ async fn large_tasks_tell_whether_their_pages_span_several_splits() {
     }
 }
 
-in_both_formats!(pruned_pages_do_not_count_towards_task_size);
+#[tokio::test]
 async fn pruned_pages_do_not_count_towards_task_size() {
     // Each line fills a page.
     let line = |name: &str| format!("{name} has happened; ").repeat(400);

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use skald_blob::BlobStore;
 use skald_limits::{ByteSize, Limits, LimitsTable, Period, StreamRetention};
-use skald_model::{ErrorCode, SegmentFormat, TimeSet};
+use skald_model::{ErrorCode, TimeSet};
 use skald_runtime::Clock;
 use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
 
 use super::{
-    fakes::{FORMAT, Location, Reads, Row, SECOND, WINDOW, World, row, shown_of},
+    fakes::{Location, Reads, Row, SECOND, WINDOW, World, row, shown_of},
     log_task, mixed_locations,
     statistics::ALL,
 };
@@ -85,8 +85,7 @@ fn spared(stats: &pb::TaskStats) -> [u64; 4] {
 }
 
 /// Worlds with window filters and summaries, with a memory section, and with copies of rows in ingesters.
-async fn worlds(format: SegmentFormat) -> [World; 3] {
-    FORMAT.set(format);
+async fn worlds() -> [World; 3] {
     let folded = World::new(&rows(|i| vec![Location::Run(0, (i % 3) as u8)])).await;
     folded.write_window_filters(u8::MAX).await;
     for (key, summary) in folded.summaries(u8::MAX, &TimeSet::new()).await {
@@ -100,7 +99,7 @@ async fn worlds(format: SegmentFormat) -> [World; 3] {
 #[tokio::test]
 async fn every_row_is_evaluated_once() {
     let mut usually_spared = [0; 4];
-    for world in worlds(SegmentFormat::V1).await.into_iter().chain(worlds(SegmentFormat::V2).await) {
+    for world in worlds().await {
         for task in tasks() {
             let stats = compare(&world, &task).await;
             assert_eq!((stats.rows, stats.sections_skipped, spared(&stats)), (ROWS as u64, 0, [0; 4]), "{task:?}");

@@ -1,12 +1,11 @@
 //! Window filters and ranges of numbers spare reads, and change no result.
 
 use skald_blob::BlobStore;
-use skald_model::SegmentFormat;
 use skald_wire::pb::{self, query_task::Task};
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::{
-    fakes::{FORMAT, Location, PAGE_BYTES, Row, SECOND, WINDOW, World, row, shown_of},
+    fakes::{Location, PAGE_BYTES, Row, SECOND, WINDOW, World, row, shown_of},
     log_task,
 };
 
@@ -46,9 +45,7 @@ fn rows() -> Vec<(Row, Vec<Location>)> {
 async fn world(rows: &[(Row, Vec<Location>)]) -> World {
     // The lines of a section fill four pages.
     PAGE_BYTES.set(10 << 10);
-    let mut world = World::new(rows).await;
-    world.fetcher_mut().window_filters.may_exist = true;
-    world
+    World::new(rows).await
 }
 
 /// Returns the numbers of the rows that pass `stages`, and the cost.
@@ -61,37 +58,36 @@ async fn search(world: &World, stages: &str) -> (Vec<i64>, pb::TaskStats) {
     (numbers, stats.unwrap())
 }
 
-/// Stages with the rows that they find, and whether window filters serve them in format 1.
-fn cases() -> Vec<(String, Vec<i64>, bool)> {
+/// Stages with the rows that they find.
+fn cases() -> Vec<(String, Vec<i64>)> {
     let id = identifier;
     let mut cases = vec![
-        (format!("|= `{}`", id(99_999)), vec![], true),
-        (format!("|= `{}` or `{}`", id(7), &id(2000)[3..]), vec![7, 2000], true),
-        (format!("|~ `(?i){}`", id(1000).to_uppercase()), vec![1000], true),
-        (format!("| json | id=`{}`", id(1500)), vec![1500], true),
-        (format!("| note=`{}`", id(11_700)), vec![1700], true),
-        (format!("| json | note=~`{}.*`", &id(11_800)[..30]), vec![1800], false),
-        (format!("| search `{}`", id(1900)), vec![1900], false),
-        (format!("| search `{}`", id(12_100)), vec![2100], false),
-        (format!("| search `{} {}`", id(20_009), id(2200)), vec![2200], false),
-        (format!("| pod=`web-{}` |= `{}`", id(20_009), id(2201)), vec![2201], true),
+        (format!("|= `{}`", id(99_999)), vec![]),
+        (format!("|= `{}` or `{}`", id(7), &id(2000)[3..]), vec![7, 2000]),
+        (format!("|~ `(?i){}`", id(1000).to_uppercase()), vec![1000]),
+        (format!("| json | id=`{}`", id(1500)), vec![1500]),
+        (format!("| note=`{}`", id(11_700)), vec![1700]),
+        (format!("| json | note=~`{}.*`", &id(11_800)[..30]), vec![1800]),
+        (format!("| search `{}`", id(1900)), vec![1900]),
+        (format!("| search `{}`", id(12_100)), vec![2100]),
+        (format!("| search `{} {}`", id(20_009), id(2200)), vec![2200]),
+        (format!("| pod=`web-{}` |= `{}`", id(20_009), id(2201)), vec![2201]),
     ];
-    cases.extend((500..504).map(|number| (format!("|= `{}`", id(number)), vec![number as i64], true)));
+    cases.extend((500..504).map(|number| (format!("|= `{}`", id(number)), vec![number as i64])));
     cases
 }
 
-in_both_formats!(searches_open_only_the_sections_that_can_match);
+#[tokio::test]
 async fn searches_open_only_the_sections_that_can_match() {
     let rows = rows();
     for left_out in [NO_RUN, LATE_RUN] {
         let world = world(&rows).await;
         world.write_window_filters(left_out).await;
-        for (stages, expected, serves_format_1) in cases() {
+        for (stages, expected) in cases() {
             let (found, stats) = search(&world, &stages).await;
             assert_eq!(found, expected, "{stages}");
             // Of the 15 sections, up to two have a match, the late and two flushed ones are always opened, and one may pass falsely.
-            let is_served = serves_format_1 || FORMAT.get() == SegmentFormat::V2;
-            assert!(!is_served || stats.sections <= 2 + 3 + 1, "{stages}: {} sections", stats.sections);
+            assert!(stats.sections <= 2 + 3 + 1, "{stages}: {} sections", stats.sections);
         }
         let (_, again) = search(&world, &cases()[0].0).await;
         assert_eq!(again.bucket_requests, 0);
@@ -102,7 +98,6 @@ async fn searches_open_only_the_sections_that_can_match() {
 
 #[tokio::test]
 async fn a_plain_search_takes_no_more_requests_than_a_line_filter() {
-    FORMAT.set(SegmentFormat::V2);
     let mut requests = Vec::new();
     for stage in ["|=", "| search"] {
         let world = world(&rows()).await;
@@ -116,7 +111,6 @@ async fn a_plain_search_takes_no_more_requests_than_a_line_filter() {
 
 #[tokio::test]
 async fn a_word_in_the_labels_of_another_stream_costs_no_page() {
-    FORMAT.set(SegmentFormat::V2);
     let mut rows = rows();
     let word = identifier(30_000);
     rows.push((row(&word, WINDOW + 2000 * SECOND, 9999, "x"), rows[2000].1.clone()));
@@ -127,7 +121,7 @@ async fn a_word_in_the_labels_of_another_stream_costs_no_page() {
     assert_eq!((found, stats.sections, stats.pages_read), (vec![], absent.sections + 1, absent.pages_read));
 }
 
-in_both_formats!(missing_and_damaged_filters_change_no_result);
+#[tokio::test]
 async fn missing_and_damaged_filters_change_no_result() {
     let rows = rows();
     for (object, is_deleted) in [(0, true), (0, false), (1, true), (1, false)] {
@@ -139,7 +133,7 @@ async fn missing_and_damaged_filters_change_no_result() {
             let damaged: Vec<u8> = world.bucket.get(key).await.unwrap().iter().map(|byte| !byte).collect();
             world.bucket.put(key, damaged.into()).await.unwrap();
         }
-        for (stages, expected, _) in cases() {
+        for (stages, expected) in cases() {
             assert_eq!(search(&world, &stages).await.0, expected, "{key}: {stages}");
         }
     }
@@ -155,7 +149,7 @@ async fn a_replaced_unit_is_found_at_once() {
     assert!(found == [2000] && stats.sections <= 4, "{found:?} in {} sections", stats.sections);
 }
 
-in_both_formats!(numbers_in_metadata_skip_pages_by_their_range);
+#[tokio::test]
 async fn numbers_in_metadata_skip_pages_by_their_range() {
     for suffix in ["", ".5"] {
         let one = |number: i64| {
@@ -174,8 +168,7 @@ async fn numbers_in_metadata_skip_pages_by_their_range() {
         ] {
             let (found, stats) = search(&world, stages).await;
             assert_eq!(found, expected, "{stages}");
-            let has_ranges = suffix.is_empty() || FORMAT.get() == SegmentFormat::V2;
-            assert!(!has_ranges || stats.pages_read <= 3, "{stages}: {} pages", stats.pages_read);
+            assert!(stats.pages_read <= 3, "{stages}: {} pages", stats.pages_read);
         }
         assert_eq!(search(&world, "| note > 248.7 or note < -99.7").await.0, [0, 300, 349]);
         assert_eq!(search(&world, "| note != 0").await.0.len(), 350 - usize::from(suffix.is_empty()));

@@ -17,7 +17,7 @@ use skald_catalog::{
 };
 use skald_import::Destination;
 use skald_limits::{Limits, LimitsTable};
-use skald_model::{CommitVector, DEMOTED_VALUE, Labels, RowsBuilder, SegmentFormat, TenantId, Timestamp, Writer};
+use skald_model::{CommitVector, DEMOTED_VALUE, Labels, RowsBuilder, TenantId, Timestamp, Writer};
 use skald_runtime::{Clock, MonotonicClock};
 use skald_segment::{
     Columns, Level, ObjectWriter, SectionEntry, SectionIndex, SectionKey, WriterOptions, plan_read, sort_rows,
@@ -62,7 +62,6 @@ impl Cluster {
             periods: skald_catalog::PeriodRecord::default(),
             retention_enabled: true,
             field_columns: true,
-            segment_format: SegmentFormat::NEWEST,
             clock: Clock::fixed(Timestamp::from_secs(100).0),
             monotonic: monotonic(),
             seed: unique(),

@@ -1,8 +1,8 @@
 use skald_blob::{BlobStore, Operation};
-use skald_catalog::{DeleteChange, format_range, keys};
+use skald_catalog::{DeleteChange, keys};
 use skald_import::Destination;
 use skald_limits::{Limits, LimitsTable, Period};
-use skald_model::{SegmentFormat, TenantId, Timestamp};
+use skald_model::{TenantId, Timestamp};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{
@@ -45,26 +45,6 @@ async fn exactly_the_selected_rows_return_once_even_after_a_kill() {
         let expect =
             rows(|row| draw(seed, "live", row) < 2 || (backed_up.contains(row) && ("a15".."a35").contains(&row)));
         assert_eq!(site.cluster.rows().await, expect, "seed {seed}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn rows_return_in_the_segment_format_of_the_destination() {
-    let site = Site::new();
-    site.cluster.rewrite("a1 a17 a20 a30").await;
-    for segment_format in [SegmentFormat::V2, SegmentFormat::V1] {
-        // The second backup has the sections that the first round has restored.
-        let id = site.create().await.id;
-        site.cluster.rewrite("a30").await;
-        let kept = site.cluster.keys("seg/").await;
-        let destination = Destination { segment_format, ..site.cluster.destination() };
-        merge(&site.repository, &id, &destination, &Selection::default()).await.unwrap();
-        assert_eq!(site.cluster.rows().await, "a1 a17 a20 a30");
-
-        let content = site.cluster.content().await;
-        let restored = content.entries().find(|entry| *entry.object != kept[0]).unwrap();
-        let ranges = [format_range(&restored.section)];
-        assert_eq!(site.cluster.catalog.formats(&restored.object, &ranges).await.unwrap(), Some(vec![segment_format]));
     }
 }
 

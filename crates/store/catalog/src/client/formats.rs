@@ -7,7 +7,7 @@ use skald_model::SegmentFormat;
 use skald_segment::{FORMAT_BYTES, SectionEntry, format_of};
 
 use super::Catalog;
-use crate::{error::CatalogError, keys, state::Content};
+use crate::error::CatalogError;
 
 /// Returns the range of an object from which [`Catalog::formats`] tells the format of `section`.
 pub fn format_range(section: &SectionEntry) -> Range<u64> {
@@ -30,17 +30,5 @@ impl Catalog {
             Err(BlobError::NotFound { .. } | BlobError::InvalidRange { .. } | BlobError::NotServed { .. }) => Ok(None),
             Err(error) => Err(error.into()),
         }
-    }
-
-    /// Returns the format of the folded object of `content` that was written last, or format 2 if that cannot be read. It
-    /// is the format for tools that do not know the configuration: the cluster reads it, and has not gone back from it.
-    ///
-    /// # Errors
-    /// If the bucket fails.
-    pub async fn latest_format(&self, content: &Content) -> Result<SegmentFormat, CatalogError> {
-        let latest = content.entries().max_by_key(|entry| keys::created_at(&entry.object));
-        let Some(entry) = latest else { return Ok(SegmentFormat::V2) };
-        let formats = self.formats(&entry.object, &[format_range(&entry.section)]).await?;
-        Ok(formats.into_iter().flatten().next().unwrap_or(SegmentFormat::V2))
     }
 }

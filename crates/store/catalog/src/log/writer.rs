@@ -101,12 +101,6 @@ impl LogWriter {
         Self { directory_created_ms, ..self }
     }
 
-    /// States the segment format of the process. A new cluster id records it, so that Skald 1.0.0 writes the same.
-    #[must_use]
-    pub fn with_format(self, default_format: SegmentFormat) -> Self {
-        Self { default_format, ..self }
-    }
-
     /// States where the WAL ended at the start. A watermark record beyond that shows that the volume was rolled back.
     #[must_use]
     pub fn with_wal_end(self, wal_end: u64) -> Self {

@@ -101,7 +101,7 @@ impl Repair {
         let remains = self.remains(key).await?;
         let new_key = keys::segment_key(self.catalog.shard(), self.now(), (self.ids)());
         let object: Arc<str> = new_key.as_str().into();
-        let options = WriterOptions::complete(self.field_columns).in_format(self.segment_format);
+        let options = WriterOptions::complete(self.field_columns);
         let salvaged = blocking(move || remains.salvage(&entries, &object, options)).await??;
         // Corruption in transit does not repeat itself, so two reads must agree.
         if !salvaged.lost.iter().all(|extent| planned.extents.contains(extent)) {

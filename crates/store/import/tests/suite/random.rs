@@ -3,10 +3,9 @@
 use proptest::prelude::*;
 use rand::{RngExt, SeedableRng, rngs::SmallRng, seq::IndexedRandom};
 use skald_blob::Operation;
-use skald_catalog::format_range;
 use skald_import::Budgets;
 use skald_loki_writer::{CODECS, DAY_NS, Entry, Format, Store};
-use skald_model::{SegmentFormat, Timestamp};
+use skald_model::Timestamp;
 
 use crate::world::{DAY, HOUR, TINY, World};
 
@@ -98,28 +97,6 @@ async fn every_schema_is_imported_from_every_store() {
             world.check().await;
         }
     }
-}
-
-#[tokio::test]
-async fn an_import_writes_the_segment_format_of_its_destination() {
-    let mut world = World::new();
-    let mut formats = Vec::new();
-    for (format, seed) in [SegmentFormat::V1, SegmentFormat::V2, SegmentFormat::V1].into_iter().zip(0..) {
-        world.destination.segment_format = format;
-        let before = world.skald.content().await;
-        add_chunks(&mut world, &mut SmallRng::seed_from_u64(seed), 2).await;
-        world.import().await;
-        world.check().await;
-        assert_eq!(world.skald.rows().await.len(), world.expected.len(), "rows of either format are not repeated");
-
-        let after = world.skald.content().await;
-        for entry in after.entries().filter(|entry| before.entries().all(|old| old.object != entry.object)) {
-            let ranges = [format_range(&entry.section)];
-            formats.extend(world.skald.catalog.formats(&entry.object, &ranges).await.unwrap().unwrap());
-        }
-    }
-    formats.dedup();
-    assert_eq!(formats, [SegmentFormat::V1, SegmentFormat::V2, SegmentFormat::V1]);
 }
 
 fn block_on(test: impl Future<Output = ()>) {

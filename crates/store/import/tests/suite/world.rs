@@ -12,7 +12,7 @@ use skald_import::{
 use skald_limits::LimitsTable;
 use skald_loki_bucket::{LokiConfig, NameStyle, Naming};
 use skald_loki_writer::{self as writer, DAY_NS, Entry, Format, Store};
-use skald_model::{Labels, SegmentFormat};
+use skald_model::Labels;
 use skald_runtime::{Clock, MonotonicClock};
 
 use crate::skald::Skald;
@@ -78,7 +78,6 @@ impl World {
             periods: skald_catalog::PeriodRecord::default(),
             retention_enabled: false,
             field_columns: true,
-            segment_format: SegmentFormat::NEWEST,
             clock: Clock::fixed(NOW),
             monotonic: MonotonicClock::new(|| Duration::ZERO),
             seed: 0,

@@ -4,8 +4,6 @@
 //! Every role runs at least twice, so that both versions work together for a while. Throughout, each answer must have
 //! every acknowledged line once, and no deleted line.
 
-mod newer_format;
-
 use std::{
     path::{Path, PathBuf},
     time::Duration,
@@ -41,9 +39,6 @@ struct Arguments {
     /// Roll back afterwards.
     #[arg(long)]
     back: bool,
-    /// Instead, have `--to` write this segment format, and check that `--from` refuses it as newer.
-    #[arg(long, conflicts_with = "back")]
-    newer_format: Option<String>,
     /// Chooses the order of the processes.
     #[arg(long, default_value_t = 0)]
     seed: u64,
@@ -53,9 +48,6 @@ struct Arguments {
 async fn main() -> Result<()> {
     let arguments = Arguments::parse();
     let (from, to) = (arguments.from.canonicalize()?, arguments.to.canonicalize()?);
-    if let Some(format) = &arguments.newer_format {
-        return newer_format::check(&from, &to, format).await;
-    }
     let mut rng = SmallRng::seed_from_u64(arguments.seed);
     let mut cluster = start(&from).await?;
     let mut names: Vec<String> = cluster.processes().iter().map(|process| process.name().to_owned()).collect();

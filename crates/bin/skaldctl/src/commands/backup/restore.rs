@@ -35,7 +35,7 @@ pub(super) async fn run(
     let id = repository.resolve(args.backup.as_deref()).await?;
     let open = if selection.is_some() { bucket::open_storage } else { bucket::create_storage };
     let store = open(&config.storage_config).context("Skald's bucket (see --config.file and --folder)")?;
-    let destination = bucket::destination(store, &args.bucket, &config).await?;
+    let destination = bucket::destination(store, &config).await?;
     if args.bucket.config_file.is_none() {
         console.summary("Without --config.file, nothing checks whether retention will remove the lines again.");
     }

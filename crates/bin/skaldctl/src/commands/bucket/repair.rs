@@ -20,7 +20,6 @@ pub(crate) async fn repair(session: &Session, args: &RepairArgs) -> anyhow::Resu
     let config = bucket::config(&args.check.bucket)?;
     let catalog = Catalog::new(bucket::open_storage(&config.storage_config)?, SHARD_ZERO);
     let repair = Repair {
-        segment_format: bucket::segment_format(&catalog, &args.check.bucket, &config).await?,
         catalog,
         clock: Clock::system(),
         ids: Arc::new(rand::random),

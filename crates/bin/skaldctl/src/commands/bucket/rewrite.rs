@@ -59,7 +59,7 @@ pub(crate) async fn rewrite(session: &Session, args: &RewriteArgs) -> anyhow::Re
         let remedy = if args.check {
             "without --check, this command rewrites them"
         } else {
-            "do all ingesters and compactors have the same compactor.segment_format?"
+            "does an ingester or compactor of an earlier release still write format 1?"
         };
         bail!("sections of another format are left; {remedy}");
     }

@@ -1,9 +1,6 @@
 //! The range of the values in a page's metadata column, used to skip pages without reading them.
 
-use skald_model::{
-    SegmentFormat,
-    varint::{self, Reader},
-};
+use skald_model::varint::{self, Reader};
 
 use super::typed;
 use crate::encoding::format;
@@ -82,12 +79,10 @@ impl ValueRange {
         }
     }
 
-    /// Returns the range of the non-empty values that `format` can store, or `None` if there are none.
-    pub(crate) fn of<'a>(values: impl Iterator<Item = &'a [u8]> + Clone, format: SegmentFormat) -> Option<Self> {
+    /// Returns the range of the non-empty values, or `None` if there are none.
+    pub(crate) fn of<'a>(values: impl Iterator<Item = &'a [u8]> + Clone) -> Option<Self> {
         match Self::of_integers_or_texts(values.clone())? {
-            texts @ Self::Texts { .. } if format >= SegmentFormat::V2 => {
-                Some(Self::of_decimals(values).unwrap_or(texts))
-            }
+            texts @ Self::Texts { .. } => Some(Self::of_decimals(values).unwrap_or(texts)),
             range => Some(range),
         }
     }
@@ -195,7 +190,7 @@ mod tests {
             &["a", ""],
         ];
         for (inside, outside) in texts.iter().zip(outside) {
-            let range = ValueRange::of(inside.iter().map(|text| text.as_bytes()), SegmentFormat::V2).unwrap();
+            let range = ValueRange::of(inside.iter().map(|text| text.as_bytes())).unwrap();
             let mut out = Vec::new();
             put(&mut out, Some(range));
             assert_eq!(take(&mut Reader::new(&out)), Some(Some(range)));

@@ -1,7 +1,7 @@
 //! Tests that the filters have no false negatives, and that the vectorised code matches the reference.
 
 use proptest::prelude::*;
-use skald_model::{ColumnBuilder, LineCondition, SegmentFormat};
+use skald_model::{ColumnBuilder, LineCondition};
 
 use super::{
     TextFilters,
@@ -87,7 +87,7 @@ fn page(lines: &[Vec<u8>]) -> ColumnBuilder {
 }
 
 fn build(pages: &[ColumnBuilder], kinds: TextFilters) -> (FilterHeader, Vec<u8>) {
-    build_with(pages, FilterWriter::new(kinds, SegmentFormat::V1), |writer, page| writer.add(page, &[]))
+    build_with(pages, FilterWriter::new(kinds), |writer, page| writer.add(page, &[]))
 }
 
 fn build_with(
@@ -126,10 +126,8 @@ fn no_substring_of_any_line_is_ever_missed() {
     let mut random = Random(0x5eed);
     let lines = corpus(&mut random);
     let pages: Vec<ColumnBuilder> = lines.iter().map(|lines| page(lines)).collect();
-    let kinds = [(TextFilters::Words, SegmentFormat::V1), (TextFilters::Full, SegmentFormat::V1)];
-    let oracles = [kinds[0], kinds[1], (TextFilters::Full, SegmentFormat::V2)].map(|(kinds, format)| {
-        let (header, bytes) =
-            build_with(&pages, FilterWriter::new(kinds, format), |writer, page| writer.add(page, &[]));
+    let oracles = [TextFilters::Words, TextFilters::Full].map(|kinds| {
+        let (header, bytes) = build(&pages, kinds);
         let mut encoded = Vec::new();
         header.encode(&mut encoded);
         assert_eq!(FilterHeader::decode(&encoded).unwrap(), header);
@@ -163,7 +161,7 @@ fn no_substring_of_any_line_is_ever_missed() {
             proved += usize::from(is_selective);
         }
     }
-    assert!(proved > checks(), "most needles should prove something, of {} did {proved}", 2 * checks());
+    assert!(proved * 3 > 2 * checks(), "most needles should prove something, of {} did {proved}", 2 * checks());
 }
 
 /// Changes the case of `needle`, including to the non-ASCII letters that fold to ASCII.
@@ -197,7 +195,7 @@ fn absent_identifiers_and_words_pass_next_to_no_page() {
         (0..20).map(|_| page(&(0..1000).map(|_| log(&mut random).into_bytes()).collect::<Vec<_>>())).collect();
     let (header, bytes) = build(&pages, TextFilters::Full);
     let raw: usize = pages.iter().map(|page| page.bytes.len()).sum();
-    assert!(bytes.len() * 50 < raw, "filters of {} bytes for {raw}", bytes.len());
+    assert!(bytes.len() * 30 < raw, "filters of {} bytes for {raw}", bytes.len());
     let oracle = oracle(header, bytes);
     let passed = |condition: &LineCondition| (0..20).filter(|&page| oracle.check(condition, page).0).count();
     let ids =
@@ -211,11 +209,10 @@ fn absent_identifiers_and_words_pass_next_to_no_page() {
     assert_eq!(passed(&LineCondition::NEVER), 0);
 }
 
-/// Returns filters in `format` with a page for each of `texts`, which is repeated until format 1 gives it tables.
-fn oracle_of(texts: &[String], format: SegmentFormat) -> super::probe::Oracle {
+/// Returns filters with a page for each of `texts`.
+fn oracle_of(texts: &[String], kinds: TextFilters) -> super::probe::Oracle {
     let pages: Vec<ColumnBuilder> = texts.iter().map(|text| page(&vec![text.clone().into_bytes(); 5000])).collect();
-    let (header, bytes) =
-        build_with(&pages, FilterWriter::new(TextFilters::Full, format), |writer, page| writer.add(page, &[]));
+    let (header, bytes) = build(&pages, kinds);
     oracle(header, bytes)
 }
 
@@ -231,15 +228,15 @@ fn a_literal_in_any_case_passes_only_the_pages_with_one_of_its_forms() {
     ];
     let texts: Vec<(&str, &str)> =
         cases.iter().flat_map(|&(word, forms)| forms.iter().map(move |&form| (word, form))).collect();
-    for format in [SegmentFormat::V1, SegmentFormat::V2] {
-        let oracle = oracle_of(&Vec::from_iter(texts.iter().map(|(_, form)| (*form).to_owned())), format);
+    for kinds in [TextFilters::Words, TextFilters::Full] {
+        let oracle = oracle_of(&Vec::from_iter(texts.iter().map(|(_, form)| (*form).to_owned())), kinds);
         for (word, _) in cases {
             let condition = LineCondition::literal_in_any_case(word.as_bytes());
             for (number, (own, form)) in (0..).zip(&texts) {
-                // With two Kelvin signs `kafka` has no keys, so only the mark of format 2 can rule it out.
-                let may_have_signs = format == SegmentFormat::V1 || form.contains(['\u{17f}', '\u{212a}']);
+                // With two Kelvin signs `kafka` has no keys, so only a mark can rule it out. Words alone lack it, as format 1 does.
+                let may_have_signs = kinds == TextFilters::Words || form.contains(['\u{17f}', '\u{212a}']);
                 let expect = *own == word || (word == "Kafka" && may_have_signs);
-                assert_eq!(oracle.check(&condition, number).0, expect, "{word} in {form}, format {format}");
+                assert_eq!(oracle.check(&condition, number).0, expect, "{word} in {form}, {kinds:?}");
             }
         }
     }
@@ -259,8 +256,7 @@ fn an_address_passes_few_pages_beside_those_that_have_it() {
         clients.iter().map(|clients| Vec::from_iter(clients.iter().map(line)).join("\n")).collect();
     let pages: Vec<ColumnBuilder> =
         texts.iter().map(|text| page(&Vec::from_iter(text.lines().map(Vec::from)))).collect();
-    let writer = FilterWriter::new(TextFilters::Full, SegmentFormat::V2);
-    let (header, bytes) = build_with(&pages, writer, |writer, page| writer.add(page, &[]));
+    let (header, bytes) = build(&pages, TextFilters::Full);
     let oracle = oracle(header, bytes);
     let (mut having, mut passing) = (0, 0);
     for needle in clients.iter().map(|clients| &clients[0]) {
@@ -276,7 +272,7 @@ fn an_address_passes_few_pages_beside_those_that_have_it() {
 
 #[test]
 fn an_address_is_found_within_a_longer_one() {
-    let oracle = oracle_of(&["110.0.0.157.9".to_owned()], SegmentFormat::V2);
+    let oracle = oracle_of(&["110.0.0.157.9".to_owned()], TextFilters::Full);
     for (needle, passes) in [("10.0.0.1", true), ("0.0.0.15", true), ("0.0.157.9", true), ("10.0.0.158", false)] {
         assert_eq!(oracle.check(&LineCondition::literal(needle.as_bytes()), 0).0, passes, "{needle}");
     }
@@ -327,9 +323,8 @@ fn words_are_looked_up_by_keys_that_older_tables_have() {
 #[test]
 fn every_processor_writes_the_same_bytes() {
     let pages: Vec<ColumnBuilder> = corpus(&mut Random(11)).iter().map(|lines| page(lines)).collect();
-    let portable = build_with(&pages, FilterWriter::new(TextFilters::Full, SegmentFormat::V1), |writer, page| {
-        writer.add_with(page, Portable)
-    });
+    let portable =
+        build_with(&pages, FilterWriter::new(TextFilters::Full), |writer, page| writer.add_with(page, Portable));
     assert!(build(&pages, TextFilters::Full) == portable);
 }
 

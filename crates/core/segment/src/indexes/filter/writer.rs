@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skald_model::{ColumnBuilder, SegmentFormat, case, escapes};
+use skald_model::{ColumnBuilder, case, escapes};
 
 use super::{
     TextFilters,
@@ -15,7 +15,8 @@ use super::{
 };
 use crate::error::WriteError;
 
-/// In format 1, pages with fewer bytes of text get no tables, because reading them is as cheap as a lookup.
+/// A smaller page counts as this many bytes of text. Its keys would otherwise be too dense for tables, and a page without
+/// tables makes every search open its section, whatever the window filters say.
 const PAGE_BYTES_MIN: usize = 4096;
 /// Planes of the words table, by the number of word keys per MiB of lines.
 ///
@@ -44,11 +45,10 @@ const LARGE_TABLES_BYTES: usize = 128 << 10;
 #[derive(Debug)]
 pub(crate) struct FilterWriter {
     kinds: TextFilters,
+    /// False for the filters of label values.
     covers_metadata: bool,
-    /// The metadata values of the next page, if the text filters cover them.
+    /// The metadata values of the next page.
     metadata: ColumnBuilder,
-    /// True if tables get the keys that release 1.0.0 lacks.
-    is_extended: bool,
     /// The lines and values of the next page that have optional escapes, with these resolved.
     resolved: ColumnBuilder,
     /// The least size that a page counts as.
@@ -68,15 +68,13 @@ pub(crate) struct FilterWriter {
 
 impl FilterWriter {
     /// Returns `None` for [`TextFilters::None`].
-    pub(crate) fn new(kinds: TextFilters, format: SegmentFormat) -> Option<Self> {
+    pub(crate) fn new(kinds: TextFilters) -> Option<Self> {
         (kinds != TextFilters::None).then(|| Self {
             kinds,
-            covers_metadata: format >= SegmentFormat::V2,
+            covers_metadata: true,
             metadata: ColumnBuilder::default(),
-            is_extended: format >= SegmentFormat::V2 && kinds == TextFilters::Full,
             resolved: ColumnBuilder::default(),
-            // A page without tables would make every search open its section, whatever the window filters say.
-            text_bytes_min: if format >= SegmentFormat::V2 { PAGE_BYTES_MIN } else { 0 },
+            text_bytes_min: PAGE_BYTES_MIN,
             scanner: Scanner::new(),
             builder: Builder::default(),
             keys: Vec::new(),
@@ -98,11 +96,9 @@ impl FilterWriter {
     /// Adds the tables of the next page.
     pub(crate) fn add(&mut self, lines: &ColumnBuilder, metadata: &[(Arc<str>, ColumnBuilder)]) {
         self.metadata.clear();
-        if self.covers_metadata {
-            metadata.iter().for_each(|(_, values)| collect_values(values, &mut self.metadata));
-        }
+        metadata.iter().for_each(|(_, values)| collect_values(values, &mut self.metadata));
         self.resolved.clear();
-        if self.is_extended {
+        if self.kinds == TextFilters::Full {
             [lines, &self.metadata].into_iter().for_each(|texts| collect_resolved(texts, &mut self.resolved));
         }
         #[cfg(target_arch = "x86_64")]
@@ -145,10 +141,10 @@ impl FilterWriter {
 
 /// Returns the filters of one page whose lines are the label `values` of a section.
 pub(super) fn of_labels(values: &ColumnBuilder) -> Option<(FilterHeader, Vec<u8>)> {
-    let mut writer = FilterWriter::new(TextFilters::Full, SegmentFormat::V1)?;
+    let mut writer = FilterWriter::new(TextFilters::Full)?;
+    writer.covers_metadata = false;
     // Distinct values have more keys for their size than lines may have, but they stand for a whole section.
     writer.text_bytes_min = 1 << 20;
-    writer.is_extended = true;
     writer.add(values, &[]);
     let mut area = Vec::new();
     let header = writer.finish(0, |stripe| {
@@ -162,7 +158,7 @@ impl FilterWriter {
     /// Adds the keys of short grams to the identifier keys of a page, if the page has kept all its identifier keys.
     #[inline(always)]
     fn add_short_keys(&mut self, tables: &mut PageTables, lines: &ColumnBuilder, text_bytes: usize) {
-        let is_extended = self.is_extended && tables.ids_kept == ALL_KEPT;
+        let is_extended = tables.ids_kept == ALL_KEPT;
         let counts = Short::ALL.map(|kind| {
             self.scanner.short[kind as usize].drain(&mut self.grams);
             let affordable = SHORT_KEYS_PER_MIB[kind as usize] / per_mib(self.grams.len(), text_bytes).max(1);
@@ -187,26 +183,24 @@ impl PageSink for FilterWriter {
     fn add_with(&mut self, lines: &ColumnBuilder, simd: impl Simd) {
         let mut tables = PageTables::default();
         let text_bytes = (lines.bytes.len() + self.metadata.bytes.len()).max(self.text_bytes_min);
-        if text_bytes >= PAGE_BYTES_MIN {
-            for texts in [lines, &self.metadata, &self.resolved].into_iter().filter(|texts| !texts.bytes.is_empty()) {
-                self.scanner.scan(texts, self.kinds == TextFilters::Full, simd);
+        for texts in [lines, &self.metadata, &self.resolved].into_iter().filter(|texts| !texts.bytes.is_empty()) {
+            self.scanner.scan(texts, self.kinds == TextFilters::Full, simd);
+        }
+        self.scanner.words.drain(&mut self.keys);
+        let density = per_mib(self.keys.len(), text_bytes);
+        if let Some(&(_, bits)) = WORD_BITS.iter().find(|(keys, _)| density <= *keys) {
+            tables.words = self.builder.build(&self.keys, Table::Words.key_bits(), bits, &mut self.words);
+        }
+        if self.kinds == TextFilters::Full {
+            self.scanner.ids.drain(&mut self.keys);
+            let density_max = if self.covers_metadata { ID_KEYS_PER_MIB_WITH_METADATA } else { ID_KEYS_PER_MIB };
+            let density = per_mib(self.keys.len(), text_bytes).max(1);
+            tables.ids_kept = (density_max * 256 / density).clamp(1, 256) as u16;
+            if !tables.keeps(u32::MAX) {
+                self.keys.retain(|&key| tables.keeps(key));
             }
-            self.scanner.words.drain(&mut self.keys);
-            let density = per_mib(self.keys.len(), text_bytes);
-            if let Some(&(_, bits)) = WORD_BITS.iter().find(|(keys, _)| density <= *keys) {
-                tables.words = self.builder.build(&self.keys, Table::Words.key_bits(), bits, &mut self.words);
-            }
-            if self.kinds == TextFilters::Full {
-                self.scanner.ids.drain(&mut self.keys);
-                let density_max = if self.covers_metadata { ID_KEYS_PER_MIB_WITH_METADATA } else { ID_KEYS_PER_MIB };
-                let density = per_mib(self.keys.len(), text_bytes).max(1);
-                tables.ids_kept = (density_max * 256 / density).clamp(1, 256) as u16;
-                if !tables.keeps(u32::MAX) {
-                    self.keys.retain(|&key| tables.keeps(key));
-                }
-                self.add_short_keys(&mut tables, lines, text_bytes);
-                tables.ids = self.builder.build(&self.keys, Table::Ids.key_bits(), ID_BITS, &mut self.ids);
-            }
+            self.add_short_keys(&mut tables, lines, text_bytes);
+            tables.ids = self.builder.build(&self.keys, Table::Ids.key_bits(), ID_BITS, &mut self.ids);
         }
         let ValueKeys { mut keys, mut covered } = std::mem::take(&mut self.value_keys);
         keys.sort_unstable();

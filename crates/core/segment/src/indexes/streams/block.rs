@@ -14,15 +14,23 @@ use crate::{encoding::blocks::Block, error::Fault};
 #[derive(Clone, Debug)]
 pub struct StreamBlock {
     pub(crate) codes: Arc<Codes>,
-    /// The local texts, as they are stored. Their checksum is verified.
+    /// The local texts, as they are stored. They are known to be well-formed.
     stored_texts: Option<Block>,
     /// A clone unpacks its texts for itself, so that a block in a cache never grows.
     texts: OnceLock<Arc<Texts>>,
 }
 
 impl StreamBlock {
-    pub(crate) fn new(codes: Codes, stored_texts: Option<Block>) -> Self {
-        Self { codes: Arc::new(codes), stored_texts, texts: OnceLock::new() }
+    /// Creates a block without local texts.
+    pub(crate) fn new(codes: Codes) -> Self {
+        Self { codes: Arc::new(codes), stored_texts: None, texts: OnceLock::new() }
+    }
+
+    /// Creates a block whose local texts stay compressed. They are checked now, because no later use of a label can fail.
+    pub(crate) fn decode(codes: Codes, stored_texts: Option<Block>) -> Result<Self, Fault> {
+        let block = Self { stored_texts, ..Self::new(codes) };
+        block.decode_texts()?;
+        Ok(block)
     }
 
     /// True if its local texts are still compressed.
@@ -30,19 +38,15 @@ impl StreamBlock {
         self.stored_texts.is_some() && self.texts.get().is_none()
     }
 
-    /// Decompresses and checks the local texts.
-    pub(crate) fn unpack(&mut self) -> Result<(), Fault> {
-        if self.texts.get().is_none() {
-            self.texts = Arc::new(self.decode_texts()?).into();
-            self.stored_texts = None;
-        }
-        Ok(())
+    /// Decompresses the local texts, and drops their stored form.
+    pub(crate) fn unpack(&mut self) {
+        self.texts();
+        self.stored_texts = None;
     }
 
-    /// Returns the local texts, and unpacks them if no one has foreseen that they are needed. Texts that are malformed
-    /// in spite of their checksum are then empty.
+    /// Returns the local texts, and decompresses them if that has not happened yet.
     pub(crate) fn texts(&self) -> &Texts {
-        self.texts.get_or_init(|| Arc::new(self.decode_texts().unwrap_or_default()))
+        self.texts.get_or_init(|| Arc::new(self.decode_texts().expect("decoding the block has checked its texts")))
     }
 
     /// Returns the bytes of the names and values of all labels of its streams.

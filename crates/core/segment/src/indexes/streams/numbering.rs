@@ -78,14 +78,14 @@ impl<'a> Numbering<'a> {
         (codes, local.list)
     }
 
-    /// Appends names, values and schemas. `code` encodes an element of a schema.
-    pub(crate) fn put(&self, out: &mut Vec<u8>, code: fn(SchemaLabel) -> u64) {
+    /// Appends names, values and schemas.
+    pub(crate) fn put(&self, out: &mut Vec<u8>) {
         Texts::put(out, &self.names.list);
         Texts::put(out, &self.values.list);
         varint::put_u64(out, self.schemas.len() as u64);
         for schema in &self.schemas {
             varint::put_u64(out, schema.len() as u64);
-            schema.iter().for_each(|&slot| varint::put_u64(out, code(slot)));
+            schema.iter().for_each(|&slot| varint::put_u64(out, slot.key() as u64));
         }
     }
 

@@ -214,7 +214,7 @@ impl Table {
         let demoted = codes.demoted(&dictionary.schemas, dictionary.placeholder);
         dictionary.demoted = demoted.into_iter().map(|name| dictionary.names[name as usize].clone()).collect();
         let len = codes.records.len();
-        let blocks = vec![Some(StreamBlock::new(codes, None))];
+        let blocks = vec![Some(StreamBlock::new(codes))];
         Self { dictionary: Arc::new(dictionary), len, shift: SINGLE_BLOCK, blocks, labels: Vec::new() }
     }
 

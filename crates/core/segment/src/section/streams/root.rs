@@ -48,7 +48,7 @@ pub(super) struct NewRoot<'a> {
 impl NewRoot<'_> {
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
-        self.numbering.put(&mut out, |slot| slot.key() as u64);
+        self.numbering.put(&mut out);
         put_ascending(&mut out, &Vec::from_iter(self.demoted.iter().copied()));
         for number in [self.streams, self.shift as usize, self.lookup_parts] {
             varint::put_u64(&mut out, number as u64);

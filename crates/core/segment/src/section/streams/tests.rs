@@ -6,17 +6,21 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use skald_model::{DEMOTED_VALUE, Labels, StreamRange, Timestamp};
 
-use super::{StreamIndex, write::encode_with};
+use super::{StreamIndex, TEXTS, write::encode_with};
 use crate::{
     encoding::{
         blocks,
         codec::{Codec, Compressor},
     },
+    error::Fault,
     indexes::streams::{LabelTest, StreamMeta, StreamSet, Streams},
-    section::format1_streams::{decode_streams, encode_streams},
+    section::format1_streams::decode_streams,
 };
 
 const NAMES: [&str; 4] = ["app", "pod", "service_name", "zone"];
+
+/// A table of format 1 with 24 streams.
+const FORMAT_1: Bytes = Bytes::from_static(include_bytes!("../../../tests/samples/format-1-streams.table"));
 
 fn metas(labels: impl IntoIterator<Item = Labels>) -> Vec<StreamMeta> {
     let stream = |(number, labels): (usize, Labels)| StreamMeta {
@@ -49,12 +53,6 @@ fn open(contents: &[(u64, Vec<u8>)]) -> Option<(StreamIndex, Bytes)> {
     let region = Bytes::from(blocks::encode(contents, Codec::None, &mut Compressor::new().unwrap()).unwrap());
     let headers = blocks::headers(&region, region.len() as u64).unwrap().unwrap();
     Some((StreamIndex::decode(&contents[0].1.clone().into(), &headers, 0, String::new()).ok()?, region))
-}
-
-fn format_1(streams: &[StreamMeta]) -> Vec<u8> {
-    let mut out = Vec::new();
-    encode_streams(&mut out, streams);
-    out
 }
 
 /// Returns the table with only the blocks that `tests` need, and the bytes that were read for it.
@@ -138,7 +136,6 @@ proptest! {
         let opened = open(&encode_with(&all, shift)).unwrap();
         for table in [
             Streams::from_metas(&all),
-            decode_streams(&format_1(&all).into()).unwrap(),
             opened.0.whole(&opened.1).unwrap(),
             load(&opened, &tests).unwrap().0,
         ] {
@@ -146,6 +143,20 @@ proptest! {
             prop_assert_eq!(&table.demoted().iter().map(|name| &**name).collect::<BTreeSet<_>>(), &demoted);
             check(&table, &expected, &all, NAMES[name]);
         }
+    }
+}
+
+#[test]
+fn a_stored_table_of_format_1_has_its_streams() {
+    let labels = (0..24).map(|n| Labels::from_pairs(NAMES.iter().zip([n % 4, n, n % 5, n % 7].map(value))));
+    let stored = |meta: StreamMeta| StreamMeta { tmax: Timestamp(1000), raw_bytes: 2 * meta.raw_bytes, ..meta };
+    let all: Vec<StreamMeta> = metas(labels).into_iter().map(stored).collect();
+    let table = decode_streams(&FORMAT_1).unwrap();
+    assert_eq!((table.len(), table.demoted().len()), (all.len(), NAMES.len()));
+    for name in NAMES {
+        let expected = table.all().filter(|at| matches!(all[at].labels.get(name), Some("v2" | DEMOTED_VALUE)));
+        assert_eq!(table.select(&[LabelTest::new(name, &|value| value == "v2")]), expected);
+        check(&table, &table.all(), &all, name);
     }
 }
 
@@ -196,7 +207,7 @@ fn a_test_sees_each_value_once() {
             .map(|n| Labels::from_pairs([("pod", n / 2), ("service_name", n % 2)].map(|(k, v)| (k, v.to_string())))),
     );
     let opened = open(&encode_with(&all, 4)).unwrap();
-    for table in [decode_streams(&format_1(&all).into()).unwrap(), load(&opened, &[]).unwrap().0] {
+    for table in [Streams::from_metas(&all), load(&opened, &[]).unwrap().0] {
         for (name, count) in [("pod", 300), ("service_name", 2), ("other", 0)] {
             let seen = RefCell::new(Vec::new());
             let passes = |value: &str| {
@@ -225,7 +236,7 @@ fn malformed_tables_never_panic() {
         table.texts_of(&table.select(&tests), "pod");
         table.iter().for_each(|stream| _ = table.find(&stream.labels()));
     };
-    damaged(&format_1(&all)).filter_map(|bytes| decode_streams(&bytes.into()).ok()).for_each(|table| ask(&table));
+    damaged(&FORMAT_1).filter_map(|bytes| decode_streams(&bytes.into()).ok()).for_each(|table| ask(&table));
     let contents = encode_with(&all, 2);
     for (number, (_, content)) in contents.iter().enumerate() {
         for bytes in damaged(content) {
@@ -235,6 +246,19 @@ fn malformed_tables_never_panic() {
             opened.0.whole(&opened.1).iter().for_each(ask);
             [&tests[..], &[]].iter().filter_map(|tests| load(&opened, tests)).for_each(|(table, _)| ask(&table));
         }
+    }
+}
+
+#[test]
+fn malformed_texts_with_a_valid_checksum_are_an_error() {
+    // Too few texts, invalid UTF-8, and a byte too many.
+    let changes: [fn(&mut Vec<u8>); 3] = [|texts| *texts = vec![0], |texts| texts[2] = 0xff, |texts| texts.push(0)];
+    for change in changes {
+        let mut contents = encode_with(&pods(7), 2);
+        change(&mut contents.iter_mut().find(|(tag, _)| *tag == TEXTS).unwrap().1);
+        let (index, region) = open(&contents).unwrap();
+        let error = index.decode_block(0, &index.cut(&region, &index.block_part(0))).unwrap_err();
+        assert_eq!(error.fault, Fault::Malformed("texts of streams"));
     }
 }
 

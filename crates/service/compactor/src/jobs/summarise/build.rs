@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use skald_blob::{BlobError, BlobStore};
 use skald_catalog::Entry;
 use skald_memory::Memory;
-use skald_model::{SegmentFormat, Timestamp};
+use skald_model::Timestamp;
 use skald_runtime::blocking;
 use skald_segment::{
     Columns, Histogram, LineSelection, MetadataSelection, SectionIndex, SectionSpan, Summary, SummaryBuilder, plan_read,
@@ -21,16 +21,15 @@ use crate::{
 /// Memory of a summary in the making, enough for about 100 000 streams. Further sections stay out of it.
 const BUILDER_BYTES_MAX: usize = 64 << 20;
 
-/// In format 2, a summary of more streams than this is written only if they repeat or are a small part of the window.
+/// A summary of more streams than this is written only if they repeat or are a small part of the window.
 const ALWAYS_WRITTEN_STREAMS_MAX: u64 = 4096;
 /// Streams are a small part if their sections have this many stored bytes for each. A summary then adds about 2 %.
 const STORED_BYTES_PER_STREAM_MIN: u64 = 2048;
 
-/// The place and the form of summaries, and the memory for making them.
+/// The place of summaries, and the memory for making them.
 #[derive(Clone, Copy)]
 pub(crate) struct Output<'a> {
     pub(crate) store: &'a Arc<dyn BlobStore>,
-    pub(crate) format: SegmentFormat,
     pub(crate) memory: &'a Memory,
 }
 
@@ -50,7 +49,7 @@ pub(super) async fn extend(
     let named: BTreeSet<SectionSpan> = builder.sections().iter().copied().collect();
     let mut sections = sections.to_vec();
     sections.sort_by_cached_key(|entry| (!named.contains(&span(entry)), entry.section.tmin));
-    let Output { store, format, memory } = output;
+    let Output { store, memory } = output;
     let mut added = named.len();
     let reader = Reader::of_entries(store.clone(), sections.iter().skip(added).copied()).reserving(memory);
     while added < sections.len() && builder.heap_bytes() < BUILDER_BYTES_MAX {
@@ -65,13 +64,13 @@ pub(super) async fn extend(
     if added == named.len() {
         return Ok(false);
     }
-    if format == SegmentFormat::V2 && is_second_copy(builder.streams() as u64, &sections[..added]) {
+    if is_second_copy(builder.streams() as u64, &sections[..added]) {
         if !named.is_empty() {
             store.delete(&[object.to_owned()]).await?;
         }
         return Ok(false);
     }
-    let bytes = compute(move || builder.finish(format)).await??;
+    let bytes = compute(move || builder.finish()).await??;
     tracing::debug!(object, sections = added, left_out = sections.len() - added, bytes = bytes.len(), "summarised");
     background::transfer(store.put(object, bytes.into())).await?;
     Ok(true)

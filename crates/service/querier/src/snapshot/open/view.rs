@@ -47,7 +47,7 @@ pub(crate) async fn fetch(
         write_quorum: attempt.storage.cluster.ring.quorum() as u32,
         // The copies that stand in for an unreadable object are in no summary.
         takes_windows: scope.takes_windows && attempt.storage.unreadable.is_empty(),
-        takes_filters: attempt.storage.fetcher.window_filters.may_exist && scope.page_filter.has_keys,
+        takes_filters: scope.page_filter.has_keys,
         summarised: scope
             .summarised
             .ranges()

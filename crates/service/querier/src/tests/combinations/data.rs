@@ -18,7 +18,7 @@ use crate::tests::fakes::{Packed, SECOND, WINDOW};
 const LINE_BYTES_MAX: usize = 120_000;
 const DELETED_TEXT: &str = "3";
 
-/// A section for each of several programs, with a unit of one minute. Nothing writes the columns of format 1 any more.
+/// A section for each of several programs, with a unit of one minute.
 const FORMAT_1: Bytes =
     Bytes::from_static(include_bytes!("../../../../../core/segment/tests/samples/format-1-programs.seg"));
 

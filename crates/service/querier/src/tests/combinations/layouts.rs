@@ -5,12 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use skald_bench_corpus::Random;
 use skald_blob::BlobStore;
 use skald_logql_oracle::raw_bytes::to_bytes;
-use skald_model::{DEMOTED_VALUE, DETECTED_LEVEL, SegmentFormat, TimeSet};
+use skald_model::{DEMOTED_VALUE, DETECTED_LEVEL, TimeSet};
 
 use super::data::Data;
-use crate::tests::{
-    fakes::{FORMAT, Location, PAGE_BYTES, Reads, Row, World},
-    mixed_locations,
+use crate::{
+    StoreCost,
+    tests::{
+        fakes::{Location, PAGE_BYTES, Reads, Row, World},
+        mixed_locations,
+    },
 };
 
 const NO_RUN: u8 = u8::MAX;
@@ -19,28 +22,27 @@ const NO_RUN: u8 = u8::MAX;
 pub(super) async fn of(data: &Data, random: &mut Random) -> Vec<(&'static str, World)> {
     use Location::{Flushed, Memory, Run};
     let rows = rows(data);
-    let any_format = |random: &mut Random| *random.pick(&[SegmentFormat::V1, SegmentFormat::V2]);
+    let any_staging = |random: &mut Random| *random.pick(&[false, true]);
     let quarter = |at: usize| at * 4 / rows.len();
 
     // The older rows are a memory section.
-    let memory = world(&rows, any_format(random), 1 << 20, |at| vec![Memory(quarter(at) / 3)]).await;
+    let memory = world(&rows, any_staging(random), 1 << 20, |at| vec![Memory(quarter(at) / 3)]).await;
     memory.encode_memory(0, 2, Reads::Succeed);
     // Ingester 0 flushes columns and ingester 1 text. The newest rows have duplicates.
-    let flushed = world(&rows, any_format(random), 32 << 10, |at| match quarter(at) {
+    let flushed = world(&rows, any_staging(random), 32 << 10, |at| match quarter(at) {
         _ if at + 30 > rows.len() => mixed_locations(at),
         quarter => vec![Flushed(usize::from(quarter < 2))],
     });
     let flushed = flushed.await;
 
-    let mut merged = world(&rows, SegmentFormat::V2, 1 << 20, |_| vec![Run(0, 0)]).await;
+    let mut merged = world(&rows, true, 1 << 20, |_| vec![Run(0, 0)]).await;
     if random.below(3) == 0 {
         merged.fetcher_mut().thresholds.store.round_trip_bytes = u32::MAX.into();
     }
 
-    let mut large = world(&rows, SegmentFormat::V2, 6 << 10, |at| vec![Run(0, quarter(at) as u8 / 2)]).await;
+    let mut large = world(&rows, true, 6 << 10, |at| vec![Run(0, quarter(at) as u8 / 2)]).await;
     if random.below(2) == 0 {
         large.fetcher_mut().thresholds.full_text_gain_min = 1;
-        large.fetcher_mut().window_filters.may_exist = true;
         large.write_window_filters(NO_RUN).await;
     }
     for (key, bytes) in large.summaries(NO_RUN, &TimeSet::new()).await {
@@ -49,7 +51,7 @@ pub(super) async fn of(data: &Data, random: &mut Random) -> Vec<(&'static str, W
 
     let mut layouts = vec![("memory", memory), ("flushed", flushed), ("merged", merged), ("many pages", large)];
     if let Some(object) = &data.format_1 {
-        let mut stored = world(&[], SegmentFormat::V1, 1 << 20, |_| Vec::new()).await;
+        let mut stored = world(&[], false, 1 << 20, |_| Vec::new()).await;
         stored.commit(std::slice::from_ref(object)).await;
         layouts.push(("columns of format 1", stored));
     }
@@ -59,10 +61,14 @@ pub(super) async fn of(data: &Data, random: &mut Random) -> Vec<(&'static str, W
     layouts
 }
 
-async fn world(rows: &[Row], format: SegmentFormat, page_bytes: usize, at: impl Fn(usize) -> Vec<Location>) -> World {
-    FORMAT.set(format);
+/// Unless it `is_staged`, the querier has the shipped costs of requests, with which it reads such small sections at once.
+async fn world(rows: &[Row], is_staged: bool, page_bytes: usize, at: impl Fn(usize) -> Vec<Location>) -> World {
     PAGE_BYTES.set(page_bytes);
-    World::new(&Vec::from_iter(rows.iter().cloned().zip((0..rows.len()).map(at)))).await
+    let mut world = World::new(&Vec::from_iter(rows.iter().cloned().zip((0..rows.len()).map(at)))).await;
+    if !is_staged {
+        world.fetcher_mut().thresholds.store = StoreCost::BUCKET;
+    }
+    world
 }
 
 fn rows(data: &Data) -> Vec<Row> {

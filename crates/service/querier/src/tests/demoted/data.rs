@@ -31,9 +31,7 @@ impl Worlds {
             ("folded", at(|_| vec![Location::Folded])),
             ("mixed", at(|i| if i < ROWS / 3 { vec![Location::Folded] } else { mixed_locations(i) })),
         ] {
-            for (format, world) in World::of_each_format(&rows).await {
-                demoted.push((format!("{layout} in format {format}"), world));
-            }
+            demoted.push((layout.to_owned(), World::new(&rows).await));
         }
         let worlds = Self { ordinary: World::new(&ordinary.collect::<Vec<_>>()).await, demoted };
         for world in worlds.all() {

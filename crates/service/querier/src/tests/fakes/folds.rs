@@ -11,7 +11,7 @@ use skald_model::{TenantId, Timestamp};
 use skald_segment::{Codec, LabelFilter, Level, ObjectWriter, SectionEntry, SectionIndex, SectionKey, WriterOptions};
 use skald_wire::pb;
 
-use super::{FORMAT, FakeGateway, FakeSection, Row, WINDOW, WINDOW_LEN, World, executor, to_rows, writer};
+use super::{FakeGateway, FakeSection, Row, WINDOW, WINDOW_LEN, World, executor, to_rows, writer};
 use crate::{executor::Executor, fetcher::Fetcher};
 
 /// An object with the entries of its sections.
@@ -56,7 +56,7 @@ impl Packed {
 }
 
 fn new_writer() -> ObjectWriter<Vec<u8>> {
-    let options = WriterOptions { codec: Codec::None, ..WriterOptions::complete(true).in_format(FORMAT.get()) };
+    let options = WriterOptions { codec: Codec::None, ..WriterOptions::complete(true) };
     ObjectWriter::new(Vec::new(), options).unwrap()
 }
 

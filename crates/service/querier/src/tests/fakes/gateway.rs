@@ -23,6 +23,8 @@ pub(super) struct GatewayFaults {
     pub(super) unreachable: &'static str,
     /// Omits the sections of large windows if it may.
     pub(super) abridges: bool,
+    /// Names a day that may have window filters.
+    pub(super) has_large_day: bool,
     /// The error for rows without a copy, or empty.
     pub(super) lost_rows: String,
 }
@@ -114,7 +116,7 @@ impl GatewayApi for FakeGateway {
         let covers = Some(pb::CommitVector::from(&covers));
         let finished = self.deleted.lock().clone();
         Ok(pb::ViewResponse {
-            filtered_days: Vec::from_iter(request.takes_filters.then(|| self.day())),
+            filtered_days: Vec::from_iter((request.takes_filters && faults.has_large_day).then(|| self.day())),
             sections,
             generation: 1,
             omissions: Vec::new(),

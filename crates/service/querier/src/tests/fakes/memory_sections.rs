@@ -42,11 +42,7 @@ impl World {
     /// Makes an ingester offer its rows as memory sections of the flush `flush_id`. All flushed objects have the id 1.
     pub(in crate::tests) fn encode_memory(&self, ingester: usize, flush_id: u128, reads: Reads) {
         let rows = self.ingesters[ingester].rows.lock().clone();
-        let options = WriterOptions {
-            format: super::FORMAT.get(),
-            page_bytes: super::PAGE_BYTES.get(),
-            ..WriterOptions::complete(true)
-        };
+        let options = WriterOptions { page_bytes: super::PAGE_BYTES.get(), ..WriterOptions::complete(true) };
         let mut object = ObjectWriter::new(Vec::new(), options).unwrap();
         for window_start in [WINDOW, WINDOW + WINDOW_LEN].map(Timestamp) {
             let key = SectionKey {

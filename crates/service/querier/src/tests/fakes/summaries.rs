@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use skald_blob::BlobStore;
-use skald_model::{SegmentFormat, TimeSet};
+use skald_model::TimeSet;
 use skald_segment::{SectionIndex, SectionSpan, SummaryBuilder};
 
 use super::{World, gateway::FakeSection};
@@ -26,12 +26,7 @@ impl World {
             );
             builder.add_inexact(inexact);
         }
-        let formats = [SegmentFormat::V1, SegmentFormat::V2].into_iter().cycle();
-        builders
-            .into_iter()
-            .zip(formats)
-            .map(|((key, builder), format)| (key, builder.finish(format).unwrap()))
-            .collect()
+        builders.into_iter().map(|(key, builder)| (key, builder.finish().unwrap())).collect()
     }
 
     pub(crate) fn abridge_views(&self) {

@@ -9,6 +9,7 @@ impl World {
     /// Replaces the window filters with one unit of the folded sections outside the run `left_out`. Returns the keys of the
     /// list and of its part.
     pub(crate) async fn write_window_filters(&self, left_out: u8) -> [String; 2] {
+        self.gateway.faults.lock().has_large_day = true;
         let folded = self.gateway.sections.iter().filter(|found| !found.section.unfolded);
         let named = folded.filter(|found| !found.section.object.starts_with(&format!("seg/0/{left_out}/")));
         let named: std::collections::BTreeMap<_, _> =

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use skald_blob::MemoryStore;
-use skald_model::{SegmentFormat, Timestamp};
+use skald_model::Timestamp;
 use skald_runtime::Clock;
 
 use super::*;
@@ -68,7 +68,6 @@ async fn repair(catalog: &Catalog) {
         ids: Arc::new(|| 2),
         spare_replicas: 0,
         field_columns: true,
-        segment_format: SegmentFormat::V2,
     };
     for step in repair.plan(&catalog.audit(GRACE).await.unwrap()).await.unwrap() {
         repair.apply(&step).await.unwrap();

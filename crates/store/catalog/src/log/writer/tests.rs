@@ -267,27 +267,27 @@ async fn a_bucket_is_known_by_its_id_or_by_a_registration() {
 #[tokio::test]
 async fn a_new_cluster_id_records_the_written_format_and_an_existing_one_stays() {
     use SegmentFormat::{V1, V2};
-    for (stored, written, expect) in [(None, V2, V2), (None, V1, V1), (Some(V1), V2, V1), (Some(V2), V1, V2)] {
+    for (stored, expect) in [(None, V2), (Some(V1), V1), (Some(V2), V2)] {
         let bucket = Rig::with("o").await;
         bucket.store.delete(&[keys::CLUSTER_KEY.to_owned()]).await.unwrap();
         if let Some(format) = stored {
             bucket.catalog().name_cluster(CLUSTER, format).await.unwrap();
         }
         bucket.now_s.fetch_add(1, Relaxed);
-        let mut log = bucket.log_writer().with_format(written);
+        let mut log = bucket.log_writer();
         let id = log.join_cluster(&Volume { bucket: None, ..volume(0) }).await.unwrap();
-        assert_eq!(bucket.catalog().read_cluster().await.unwrap(), Some((id, expect)), "{stored:?} {written}");
+        assert_eq!(bucket.catalog().read_cluster().await.unwrap(), Some((id, expect)), "{stored:?}");
         let is_written = bucket.store.head(keys::CLUSTER_KEY).await.unwrap().modified_ms > 0;
-        assert_eq!(is_written, stored.is_none(), "{stored:?} {written}");
+        assert_eq!(is_written, stored.is_none(), "{stored:?}");
     }
 }
 
 #[tokio::test]
 async fn a_lost_cluster_id_returns_with_its_format() {
     let bucket = Rig::with("o").await;
-    assert_eq!(commit(&mut bucket.log_writer().with_format(SegmentFormat::V2), 2).await, "committed");
+    assert_eq!(commit(&mut bucket.log_writer(), 2).await, "committed");
     bucket.store.delete(&[keys::CLUSTER_KEY.to_owned()]).await.unwrap();
-    bucket.log_writer().with_format(SegmentFormat::V2).join_cluster(&volume(2)).await.unwrap();
+    bucket.log_writer().join_cluster(&volume(2)).await.unwrap();
     assert_eq!(bucket.catalog().read_cluster().await.unwrap(), Some((CLUSTER, SegmentFormat::V1)));
 }
 
