@@ -53,7 +53,7 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Build skald and skaldctl, and start the server. The build is not fully optimised, and the tests reuse it.
+    /// Build and start the server, and build skaldctl meanwhile. The build is not fully optimised, and the tests reuse it.
     Run {
         /// Build with all optimisations, which takes more than twice as long. It must precede the flags of the server.
         #[arg(long)]
@@ -61,6 +61,13 @@ enum Command {
         /// Flags of the server, such as -config.file=config/single.yaml.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         flags: Vec<OsString>,
+    },
+    /// The child process of `run`.
+    #[command(hide = true)]
+    BuildClient {
+        server: u32,
+        #[arg(long)]
+        release: bool,
     },
     /// Run the tests that need only Rust and a C compiler. Then install tools, and run all other tests and the lints.
     Test {
@@ -115,6 +122,7 @@ fn main() -> ExitCode {
     let root = cargo::workspace();
     let outcome = match Arguments::parse().command {
         Command::Run { release, flags } => run::run(release, &flags),
+        Command::BuildClient { server, release } => run::build_client(release, server),
         Command::Test { long } => test::run(root, long),
         Command::TestChanged { since } => changed::run(root, &since),
         Command::TestServers => servers::run(root),

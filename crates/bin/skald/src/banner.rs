@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use skald_config::Config;
 use skald_server::NO_AUTH_TENANT;
 
-use crate::installation::{SLOW_BUILD, Skaldctl};
+use crate::installation::{SLOW_BUILD, Skaldctl, client_follows};
 
 /// Prints the URLs for browsing, pushing and querying, the access rules and the default limits.
 pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_page: bool, skaldctl: &Skaldctl) {
@@ -77,7 +77,8 @@ fn first_steps(config: &Config, url: &str, skaldctl: &Skaldctl) -> String {
     // A user's login names the tenant.
     let tenant = if config.auth_enabled && !config.auth.has_users() { " --org-id example" } else { "" };
     let client = format!("{} --addr {url}{tenant}", skaldctl.command());
-    let mut text = "Push a line and find it, in another terminal:\n\n".to_owned();
+    let when = if client_follows() { ", once \"skaldctl is ready\" has appeared in this one" } else { "" };
+    let mut text = format!("Push a line and find it, in another terminal{when}:\n\n");
     if config.auth.has_users() {
         text += &format!("  {client} login\n");
     }

@@ -11,6 +11,11 @@ pub(crate) const SLOW_BUILD: Option<&str> = match cfg!(debug_assertions) {
     false => None,
 };
 
+/// True if `cargo xtask run` has started this server, and builds `skaldctl` beside it meanwhile.
+pub(crate) fn client_follows() -> bool {
+    env::var_os("SKALD_CLIENT_FOLLOWS").is_some()
+}
+
 /// The location of `skaldctl`.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Skaldctl {
@@ -27,13 +32,13 @@ impl Skaldctl {
         let search = || {
             let server = env::current_exe().ok()?;
             let path: Vec<_> = env::split_paths(&env::var_os("PATH").unwrap_or_default()).collect();
-            Some(Self::find_in(&path, server.parent()?, env::var_os("CARGO").is_some()))
+            Some(Self::find_in(&path, server.parent()?, client_follows(), env::var_os("CARGO").is_some()))
         };
         skald_runtime::blocking(search).await.ok().flatten().unwrap_or(Self::ByName)
     }
 
-    fn find_in(path: &[PathBuf], own_folder: &Path, is_run_by_cargo: bool) -> Self {
-        let has_it = |folder: &Path| folder.join("skaldctl").is_file();
+    fn find_in(path: &[PathBuf], own_folder: &Path, follows: bool, is_run_by_cargo: bool) -> Self {
+        let has_it = |folder: &Path| folder.join("skaldctl").is_file() || follows && folder == own_folder;
         if path.iter().any(|folder| has_it(folder)) {
             Self::ByName
         } else if has_it(own_folder) {
@@ -81,13 +86,15 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (with, without) = (folder.path(), &*folder.path().join("other"));
         std::fs::write(with.join("skaldctl"), "").unwrap();
-        for (path, own_folder, is_run_by_cargo, expect) in [
-            (with, with, true, Skaldctl::ByName),
-            (without, with, true, Skaldctl::In(with.to_owned())),
-            (without, without, true, Skaldctl::Unbuilt),
-            (without, without, false, Skaldctl::ByName),
+        for (path, own_folder, follows, is_run_by_cargo, expect) in [
+            (with, with, false, true, Skaldctl::ByName),
+            (without, with, false, true, Skaldctl::In(with.to_owned())),
+            (without, without, false, true, Skaldctl::Unbuilt),
+            (without, without, false, false, Skaldctl::ByName),
+            (Path::new("/no-such-folder"), without, true, true, Skaldctl::In(without.to_owned())),
+            (without, without, true, true, Skaldctl::ByName),
         ] {
-            assert_eq!(Skaldctl::find_in(&[path.to_owned()], own_folder, is_run_by_cargo), expect);
+            assert_eq!(Skaldctl::find_in(&[path.to_owned()], own_folder, follows, is_run_by_cargo), expect);
         }
     }
 
