@@ -16,37 +16,29 @@ fn dependencies(manifest: &str) -> BTreeSet<String> {
     body.lines().map(name).filter(|n| !n.is_empty() && !n.starts_with('#')).collect()
 }
 
-/// Parses the table of allowed edges into a map from each crate to the crates it may use.
-fn allowed() -> BTreeMap<String, BTreeSet<String>> {
-    let cells = |line: &str| line.trim_matches('|').split('|').map(|c| c.trim().to_owned()).collect::<Vec<_>>();
-    section("Allowed edges")
-        .lines()
-        .filter(|line| line.starts_with("| skald"))
-        .map(cells)
-        .map(|row| {
-            let uses = row.get(1).map_or("", String::as_str).split(',').map(str::trim);
-            (row[0].clone(), uses.filter(|u| !u.is_empty()).map(str::to_owned).collect())
-        })
-        .collect()
+/// Returns, for each crate, the crates of the workspace that its manifest names.
+fn edges() -> BTreeMap<String, BTreeSet<String>> {
+    let own = |manifest: &str| dependencies(manifest).into_iter().filter(|name| name.starts_with("skald-")).collect();
+    crates().into_iter().map(|(name, krate)| (name, own(&krate.manifest))).collect()
 }
 
 #[test]
-fn edges_are_those_of_the_table() {
-    let (mut allowed, mut wrong) = (allowed(), String::new());
-    for (name, krate) in crates() {
-        // The composition roots may use every crate.
-        if name == "skald" || name == "skaldctl" {
-            continue;
+fn no_path_follows_a_forbidden_edge() {
+    let (edges, table) = (edges(), section("Forbidden edges"));
+    let rows: Vec<_> = table.lines().filter(|line| line.starts_with("| `")).collect();
+    assert!(!rows.is_empty(), "no forbidden edge");
+    for row in rows {
+        let mut names = row.split('`').skip(1).step_by(2);
+        let name = names.next().expect("a row begins with its crate");
+        let (mut reached, mut pending) = (BTreeSet::new(), vec![name]);
+        while let Some(next) = pending.pop() {
+            pending.extend(edges[next].iter().map(String::as_str).filter(|used| reached.insert(*used)));
         }
-        let uses: BTreeSet<_> = dependencies(&krate.manifest).into_iter().filter(|n| n.starts_with("skald-")).collect();
-        let may = allowed.remove(&name).unwrap_or_default();
-        if uses != may {
-            let uses = uses.into_iter().collect::<Vec<_>>().join(", ");
-            wrong.push_str(&format!("| {name} | {uses} |\n"));
+        for forbidden in names {
+            assert!(edges.contains_key(forbidden), "there is no crate {forbidden}");
+            assert!(!reached.contains(forbidden), "{name} must not use {forbidden}");
         }
     }
-    assert!(wrong.is_empty(), "the manifests say otherwise than ARCHITECTURE.md, namely:\n{wrong}");
-    assert!(allowed.is_empty(), "the table names crates that are not there: {:?}", allowed.keys());
 }
 
 #[test]
@@ -66,7 +58,7 @@ fn arrows_point_down() {
         let group = crates[name].folder.parent().expect("a crate lies in a group");
         LAYERS.iter().position(|l| group.ends_with(l)).expect("a known group")
     };
-    for (name, uses) in allowed() {
+    for (name, uses) in edges() {
         for used in uses {
             assert!(layer(&used) <= layer(&name), "{name} must not use {used}, which lies above it");
             let services = LAYERS[layer(&used)] == "service" && LAYERS[layer(&name)] == "service";

@@ -109,6 +109,17 @@ fn the_places_to_add_things_exist() {
 }
 
 #[test]
+fn the_places_of_the_indexes_exist() {
+    let text = section("Indexes");
+    let paths: Vec<_> = text.split('`').filter(|word| word.contains('/')).collect();
+    assert!(paths.len() > 5, "{paths:?}");
+    for path in paths {
+        let folder = if path.starts_with("snapshot") { "crates/service/querier/src" } else { "" };
+        assert!(root().join(folder).join(path).exists(), "{path}");
+    }
+}
+
+#[test]
 fn steps_go_on_in_the_next_line() {
     let steps = steps("Text.\n\n1. `a.rs`: `f()` does\n   what `b::g()` needs with `T`\n2. `c.rs`: `h()`\n\nText.\n");
     assert_eq!(steps.len(), 2);
