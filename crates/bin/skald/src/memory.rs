@@ -55,7 +55,7 @@ pub(crate) fn watch(memory: Memory) {
     // A dedicated thread, because returning memory blocks.
     let work = move || restarting_thread("memory", || sample_forever(&memory));
     if let Err(error) = thread::Builder::new().name("memory".to_owned()).spawn(work) {
-        tracing::warn!(%error, "freed memory is kept, and only what is asked for counts");
+        tracing::warn!(%error, "cannot start the memory monitor: freed memory is not returned, and the limit covers only reservations");
     }
 }
 

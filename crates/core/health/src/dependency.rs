@@ -72,24 +72,39 @@ impl Dependency {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Work {
     /// Of a distributor.
-    Pushes = 0,
+    Pushes,
     /// Of an ingester.
-    Flushes = 1,
+    Flushes,
     /// Of a query frontend.
-    Queries = 2,
+    Queries,
     /// Of a querier.
-    Tasks = 3,
+    Tasks,
     /// Of an index gateway.
-    Views = 4,
+    Views,
     /// Of a compactor.
-    Compaction = 5,
+    Compaction,
     /// Of a ruler.
-    Rules = 6,
+    Rules,
 }
+
+/// A report has this many bits for kinds of work. The next bit says that the process is ready.
+pub(crate) const WORK_BITS: u8 = 7;
 
 impl Work {
     pub(crate) const fn bit(self) -> u8 {
-        1 << self as u8
+        const fn nth<const N: u8>() -> u8 {
+            const { assert!(N < WORK_BITS, "a report has no bit for another kind of work") };
+            1 << N
+        }
+        match self {
+            Self::Pushes => nth::<0>(),
+            Self::Flushes => nth::<1>(),
+            Self::Queries => nth::<2>(),
+            Self::Tasks => nth::<3>(),
+            Self::Views => nth::<4>(),
+            Self::Compaction => nth::<5>(),
+            Self::Rules => nth::<6>(),
+        }
     }
 }
 

@@ -5,12 +5,12 @@
 use skald_ring::{HEALTH_RING, Incarnation, Instance, PROTOCOL, Rings, State};
 
 use crate::{
-    dependency::{Dependencies, Dependency},
+    dependency::{Dependencies, Dependency, WORK_BITS},
     timing::Timing,
 };
 
-const WORKS_MASK: u32 = 0x7f;
-const READY_BIT: u32 = 0x80;
+const READY_BIT: u32 = 1 << WORK_BITS;
+const WORKS_MASK: u32 = READY_BIT - 1;
 const DEPENDENCIES_MASK: u32 = 0xfff;
 const FAILING_SHIFT: u32 = 8;
 const SUSPECTED_SHIFT: u32 = 20;

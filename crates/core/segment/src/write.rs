@@ -66,11 +66,11 @@ const PAGE_CELLS_MAX: usize = 64;
 /// Rows appended at a time when metadata is sparse, so that a page ends soon after it becomes too wide.
 const SPARSE_ROWS: usize = 64;
 
-/// Bytes of lines from which a page of a complete flushed section ends with its service. Such a section has few rows of
-/// each service, and a query for one would otherwise decode mostly the lines of its neighbours.
+/// A complete flushed section has few rows of each service, so a query for one service would mostly decode the lines of
+/// its neighbours. Once a page of such a section has this many bytes of lines, it ends where the next service begins.
 const SERVICE_PAGE_BYTES: usize = 128 << 10;
 
-/// Bytes of lines from which a page ends where the format changes, and the rows that must follow.
+/// Once a page has this many bytes of lines, it ends where their format changes, if this many rows follow.
 const FORMAT_PAGE_BYTES: usize = 8 << 10;
 const FORMAT_ROWS_MIN: usize = 32;
 /// Rows with this many times the metadata keys of others have another format. Each key costs all rows of a page.

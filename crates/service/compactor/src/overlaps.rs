@@ -29,7 +29,8 @@ pub(crate) fn find_overlaps<'a>(entries: impl IntoIterator<Item = &'a Entry>, po
     overlaps
 }
 
-/// The sections of each run that overlaps a larger one, which is not itself among them.
+/// Goes through the runs from the largest down, and accepts each whose times overlap no accepted run. Returns the
+/// sections of all other runs.
 fn possible_copies(group: &MergeGroup) -> Vec<Entry> {
     let mut runs: BTreeMap<u128, Vec<&Entry>> = BTreeMap::new();
     for entry in group.inputs.iter().chain(&group.existing) {

@@ -38,8 +38,8 @@ impl Shared {
         let _ = timeout(ROSTER_WAIT, rings.wait_for(|rings| !rings.awaits_restore())).await;
     }
 
-    /// Waits while the bucket is not that of the running members. A process that went on would become ready, so a rollout
-    /// would replace the good ones. An ingester judges by its volume instead.
+    /// A process with the wrong bucket would become ready, and a rollout would then replace the good ones. So this blocks
+    /// startup while the configured bucket lacks the cluster ID of the running members. An ingester checks its volume instead.
     pub(super) async fn await_own_bucket(&self, lifecycle: &Lifecycle) -> anyhow::Result<()> {
         const REASON: &str = "storage_config names another store than the running members use: it lacks their cluster's id. \
                               Set it back. To move a cluster, stop it and copy its bucket";

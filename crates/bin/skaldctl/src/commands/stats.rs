@@ -46,7 +46,8 @@ async fn count(session: &Session, log: &LogExpr, range: Range) -> anyhow::Result
 
 /// Returns the query that counts the lines in `range`, and the time at which to evaluate it.
 ///
-/// LogQL's ranges are whole milliseconds. The rounding moves a bound that is not, such as the current time.
+/// LogQL's ranges are whole milliseconds. So the length is rounded up. If the start is a whole millisecond, the end moves.
+/// Otherwise the start does.
 pub(super) fn count_query(log: &LogExpr, Range { start, end }: Range) -> (String, i64) {
     const MILLISECOND: i64 = 1_000_000;
     let millis = (end.saturating_sub(start) - 1) / MILLISECOND + 1;

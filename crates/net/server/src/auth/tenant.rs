@@ -99,7 +99,7 @@ impl TenantPolicy {
             Some(Grant::Tenants(allowed)) => return Ok(allowed.clone()),
             Some(Grant::Cluster) => {}
             None if !self.has_users => {}
-            None | Some(Grant::Nothing) => return Err(forbidden("the right of this route reaches no tenant")),
+            None | Some(Grant::Nothing) => return Err(forbidden("this route's permission gives access to no tenant")),
         }
         let allowed: TenantBounds = self.named(headers)?.into_iter().map(|tenant| (tenant, Bound::default())).collect();
         if allowed.is_empty() { Err(ApiError::no_org_id()) } else { Ok(allowed) }

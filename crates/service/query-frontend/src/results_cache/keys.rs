@@ -20,8 +20,8 @@ impl QueryHash {
     }
 }
 
-/// Returns the key that tells which partial aggregates of a query were too large. It changes every hour, since the
-/// lines do too.
+/// Returns the key that tells which partial aggregates of a query were too large. The key changes every hour, so that
+/// a granularity that was too large is tried again.
 pub(crate) fn granularity_key(request: &RequestContext, query: &str, now_ns: i64) -> String {
     const HOUR_NS: i64 = 3600 * 1_000_000_000;
     let hash = QueryHash::of(&format!("detail of {}", request.scope.cached_as(query)));

@@ -1,4 +1,12 @@
 //! The reference definition of the keys of a text. `scan` computes the same keys for whole pages.
+//!
+//! Take the text `user=kim42 id=7f3a9c21d4`:
+//!
+//! - A *word gram* is four bytes without a digit, such as `user`, `ser=` and `=kim`. Each gives a key.
+//! - A *window* is eight bytes of an identifier: `7f3a9c21`, `f3a9c21d` and `3a9c21d4`. The first window has the
+//!   *identifier grams* `7f3a9c`, `f3a9c2` and `3a9c21`, and only one of the three gives a key. The window's own bytes choose
+//!   that gram, so a search for a part of the identifier makes the same choice.
+//! - `kim42` is shorter than a window. Its *short grams* `kim4` and `im42` give keys instead.
 
 use std::ops::RangeInclusive;
 
@@ -27,7 +35,8 @@ pub(super) const PAIR_FACTOR: u16 = 0x9e35;
 /// An anchored number yields two keys. It is a single gram, and one bit would not be selective enough.
 pub(super) const NUMBER_KINDS: [u64; 2] = [1, 2];
 
-/// Digits of a short number, and bytes of a short name. They are too short for a window, or have too few.
+/// Values such as `123456` and `kim42` are shorter than a window, so they get keys of their own. These are the lengths
+/// of their grams.
 pub(super) const SHORT_DIGITS: usize = 6;
 pub(super) const SHORT_NAME_BYTES: usize = 4;
 /// Digits of each number in an IPv4 address, and bytes of its longest gram.

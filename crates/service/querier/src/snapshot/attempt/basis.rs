@@ -12,8 +12,11 @@ pub(in crate::snapshot) struct Views {
     oldest_generation: Option<u64>,
     /// A hash of the pending delete requests of the first view.
     deletions: Option<u64>,
-    /// True if a replica is lost, which may have no copy, the views differ in their delete requests, or a snapshot has
-    /// done without the ingesters.
+    /// True if the result must not be cached, for one of three causes:
+    ///
+    /// - A replica is lost, and may turn out to have no copy.
+    /// - The views differ in their delete requests.
+    /// - A snapshot has read only the bucket, because the ingesters are down.
     pub(in crate::snapshot) is_unsettled: bool,
     /// See [`pb::Basis::lacks_ingester`].
     pub(in crate::snapshot) lacks_ingester: bool,

@@ -40,7 +40,7 @@ impl Inventory {
         for (writer, committed) in writers {
             logs.push(StoredLog::list(catalog, writer, *committed).await?);
         }
-        // Read last, the root has consumed every object that garbage collection took from the listings.
+        // Read the root after the listings, so that an object deleted meanwhile shows as consumed, not lost.
         let root = catalog.newest_root().await?.unwrap_or_else(|| Root::genesis(catalog.shard()));
         for log in &mut logs {
             let has_ended = root.ended.contains(&log.writer);
