@@ -7,7 +7,7 @@
 mod arrays;
 mod binary;
 pub(crate) mod fields;
-mod filter;
+pub(crate) mod filter;
 mod inner;
 pub(crate) mod json;
 mod log;

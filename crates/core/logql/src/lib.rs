@@ -94,4 +94,4 @@ pub use syntax::{
 };
 
 /// Version of the meaning of queries. Raise it when a query gets another result, so that no cache mixes the two.
-pub const SEMANTICS_VERSION: u32 = 9;
+pub const SEMANTICS_VERSION: u32 = 10;

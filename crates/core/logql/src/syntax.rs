@@ -7,6 +7,7 @@
 mod alias;
 pub mod ast;
 mod display;
+mod error_check;
 mod lexer;
 mod parser;
 pub mod pattern;

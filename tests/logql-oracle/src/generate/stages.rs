@@ -10,12 +10,12 @@ use skald_model::{RankOrder, Ranking};
 use super::{
     Choices, Kind,
     example::Example,
-    label_filters::{label_filter, matcher},
+    label_filters::{label_filter, matcher, without_error},
     line_filters::line_filter,
     parsers,
     search::search,
 };
-use crate::reference::quantity;
+use crate::reference::{filter::ends_with_checked_comparison, quantity};
 
 /// Number of filters that are drawn for one place, until the example passes one.
 const DRAWS_MAX: usize = 6;
@@ -86,6 +86,10 @@ impl Pipeline {
     pub(super) fn push(&mut self, stage: Stage) {
         self.example.apply(&stage);
         self.log.stages.push(stage);
+        // Most tests hand the tree to the engine, so it must have the checks that the parser would add.
+        if ends_with_checked_comparison(&self.log.stages) {
+            self.push(Stage::LabelFilter(without_error()));
+        }
     }
 
     fn stage(&mut self, choices: &mut Choices<'_>, kind: Kind) -> Stage {

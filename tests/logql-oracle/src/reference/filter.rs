@@ -2,7 +2,7 @@
 
 use skald_logql::{
     MatchOp, Matcher,
-    syntax::ast::{CompareOp, LabelFilter},
+    syntax::ast::{CompareOp, LabelFilter, Stage},
 };
 
 use super::{go_regex, quantity, record::Record, text};
@@ -54,6 +54,22 @@ pub(super) fn label_filter(filter: &LabelFilter, record: &mut Record) -> bool {
         }
         LabelFilter::Or(filters) => filters.iter().any(|filter| label_filter(filter, record)),
     }
+}
+
+/// Returns whether the last of `stages` compares a quantity after `__error__=""`, without `or`. It passes no error.
+pub(crate) fn ends_with_checked_comparison(stages: &[Stage]) -> bool {
+    use LabelFilter::{And, Bytes, Duration, Number, Or};
+    fn parts(filter: &LabelFilter) -> Vec<&LabelFilter> {
+        if let And(filters) = filter { filters.iter().flat_map(parts).collect() } else { vec![filter] }
+    }
+    let Some((Stage::LabelFilter(last), earlier)) = stages.split_last() else { return false };
+    let own = parts(last);
+    let Some(at) = own.iter().rposition(|part| matches!(part, Number(_) | Duration(_) | Bytes(_))) else {
+        return false;
+    };
+    let earlier = earlier.iter().flat_map(|stage| if let Stage::LabelFilter(it) = stage { parts(it) } else { vec![] });
+    let mut before = earlier.chain(own[..at].iter().copied());
+    !own.iter().any(|part| matches!(part, Or(_))) && before.any(|part| part.to_string() == r#"__error__="""#)
 }
 
 /// Applies a comparison to each element. One that cannot be converted is an error only if no other passes.

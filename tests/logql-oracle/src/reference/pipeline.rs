@@ -4,7 +4,7 @@ use skald_logql::syntax::ast::{LabelFormatSource, NameOrMatcher, Stage};
 
 use super::{
     arrays, fields,
-    filter::{label_filter, matches},
+    filter::{ends_with_checked_comparison, label_filter, matches},
     go_regex,
     json::{self, Json},
     record::{Record, sanitize},
@@ -15,7 +15,9 @@ use crate::raw_bytes::{self, as_parsed, as_read};
 /// Applies all stages and returns false if one drops the record. With `lenient`, parsers that may stop early set no
 /// errors, because a metric query need not parse past the labels it uses.
 pub(crate) fn run(stages: &[Stage], record: &mut Record, lenient: bool) -> bool {
-    stages.iter().all(|stage| apply(stage, record, lenient))
+    (0..stages.len()).all(|at| {
+        apply(&stages[at], record, lenient) && !(record.error.is_some() && ends_with_checked_comparison(&stages[..=at]))
+    })
 }
 
 fn apply(stage: &Stage, record: &mut Record, lenient: bool) -> bool {

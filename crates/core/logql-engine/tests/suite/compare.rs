@@ -6,7 +6,7 @@ use proptest::{
     prelude::*,
     test_runner::{RngSeed, TestError, TestRunner},
 };
-use skald_logql::{Expr, MetricExpr, QueryError, parse, syntax::ast::VectorOp};
+use skald_logql::{Expr, MetricExpr, QueryError, parse, parse_stored, syntax::ast::VectorOp};
 use skald_logql_engine::{LogEntries, LogEvaluator, LogParams, MetricEvaluator, MetricParams, MetricResult};
 use skald_logql_oracle::{
     generate::{self, Choices, Coverage, Queries},
@@ -151,7 +151,11 @@ pub(crate) fn log_result(
 fn check_log(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
     let rows = generate::rows(&seed.rows, coverage);
     let mut choices = Choices::new(&seed.query, coverage);
-    let (request, log) = Queries::over(&rows).log(&mut choices);
+    let (request, mut log) = Queries::over(&rows).log(&mut choices);
+    // The reference applies an early check for errors to later comparisons, and the parser must repeat it after them.
+    if seed.query.first().is_some_and(|number| number.is_multiple_of(4)) {
+        log.stages.splice(..0, parse_stored(r#"{} | __error__="""#).unwrap().stages);
+    }
     let text = Expr::Log(log.clone()).to_string();
     let Expr::Log(parsed) = parse(&text).map_err(|error| format!("{text}\n{error}"))? else {
         return Err(format!("{text}\nreads back as a metric query"));

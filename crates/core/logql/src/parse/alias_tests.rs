@@ -37,6 +37,32 @@ fn an_alias_becomes_the_tree_of_its_addition() {
 }
 
 #[test]
+fn the_check_for_errors_is_repeated_after_later_comparisons_only_in_queries() {
+    // `E` stands for the check, and `+` for a repetition of it.
+    for case in [
+        "S | json | E | status >= 500 +",
+        "rate(S | logfmt | E | took > 1s + | a=`b` | size < 1KB + | drop __error__ [1m])",
+        "S | E, a=`b` | n > 1 and (a=`b` and m == 2) + | last 1",
+        "S | E and n > 1 +",
+        "S | id in (S | E | n > 1 +) | n > 1",
+        "S | n > 1 | E",
+        "S | n > 1 and E",
+        "S | E | n > 1 | E",
+        "S | E | n > 1 or m > 2 | n > 1 and (a=`b` or a=`c`) | a=ip(`::1`)",
+        "S | E or a=`b` | n > 1",
+        "S | __error__!=`` | n > 1",
+        "sum_over_time(S | E | unwrap n | E | m > 1 [1m])",
+    ] {
+        let text = |repetition| full(case).replace('+', repetition).replace('E', "__error__=``");
+        let expr = parse(&text("")).unwrap();
+        assert_eq!(expr, parse_task(&text("| E")).unwrap(), "{case}");
+        assert_eq!(parse(&expr.to_string()).unwrap(), expr, "{case}");
+        assert!(may_have_alias(&text("")), "{case}");
+    }
+    assert_eq!(parse_stored(&full("S | __error__=`` | n > 1")).unwrap().stages.len(), 2);
+}
+
+#[test]
 fn similar_filters_keep_their_meaning() {
     for query in [
         "S | __context__!=`before` | __context__=`after` | __context__=``",

@@ -5,6 +5,7 @@
 //! requests and ingestion rules, which must select the same lines in every version, and in tasks.
 
 use super::ast::{LabelFilter, LogExpr, Stage};
+use crate::label_names::ERROR_NAME;
 
 pub(super) const SEARCH: &str = "__search__";
 pub(super) const FIELDS: &str = "__fields__";
@@ -55,12 +56,13 @@ impl Alias {
     }
 }
 
-/// Returns false if `query` has no alias, and no comparison of levels. Otherwise other processes must get its canonical text.
+/// Returns false if `query` has no alias, no comparison of levels and no check for errors. Otherwise other processes must
+/// get its canonical text.
 pub fn may_have_alias(query: &str) -> bool {
     // A string may have the sign as an escape.
     let signs = ["<", ">", r"\x3", r"\u003", r"\U0000003", r"\07"];
     let may_compare_levels = query.contains("search") && signs.iter().any(|sign| query.contains(sign));
-    may_compare_levels || ALIASES.iter().any(|(name, _)| query.contains(name))
+    may_compare_levels || query.contains(ERROR_NAME) || ALIASES.iter().any(|(name, _)| query.contains(name))
 }
 
 impl LogExpr {

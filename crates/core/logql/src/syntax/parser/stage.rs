@@ -2,7 +2,9 @@
 
 use super::{Kind, ParseError, Parsed, Parser, pipeline::Stages};
 use crate::syntax::{
+    alias::Aliases,
     ast::{Extraction, LabelFormat, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, NameOrMatcher, Stage},
+    error_check::with_repeated_checks,
     separator::without_separators,
 };
 
@@ -26,6 +28,9 @@ impl Parser {
                 }
             } else {
                 stages.list = without_separators(stages.list);
+                if self.aliases == Aliases::Expanded {
+                    stages.list = with_repeated_checks(stages.list);
+                }
                 return Ok(stages);
             }
         }
