@@ -28,7 +28,9 @@ fn member_row(member: &RingMemberStatus) -> Markup {
         &member.read_only_updated_timestamp,
         &ownership,
     ];
-    let cells = texts.into_iter().map(Markup::text).chain([Markup::button("forget", &member.id, "Forget")]);
+    let question = format!("Forget {}? Do so only if it will not return.", member.id);
+    let forget = Markup::button("forget", &member.id, "Yes, forget it").behind_question("Forget", &question);
+    let cells = texts.into_iter().map(Markup::text).chain([forget]);
     Markup::row(Some(&member.state), cells)
 }
 
@@ -82,11 +84,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn member_has_a_button_with_its_escaped_id() {
+    fn member_has_a_question_and_a_button_with_its_escaped_id() {
         let gossip = Gossip::in_process(Clock::fixed(1_000_000_000));
         gossip.update("ingester", Instance::new("ingester", "a<b>\"", "127.0.0.1:9095")).unwrap();
         let html = ring(&RingStatus::new(&gossip, "ingester", &RingConfig::default())).to_string();
-        assert!(html.contains(r#"<button name="forget" value="a&lt;b&gt;&quot;">"#), "{html}");
+        let (_, hidden) = html.split_once("<details><summary>Forget</summary>").unwrap();
+        assert!(hidden.contains(r#"<button name="forget" value="a&lt;b&gt;&quot;">"#), "{html}");
         assert!(html.contains("<td>127.0.0.1:9095</td>") && !html.contains("a<b>"), "{html}");
     }
 }

@@ -14,6 +14,7 @@ pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>, of_roles: Vec<
     let rows = skald_runtime::blocking(move || {
         let (config, metrics) = (&shared.config, metrics.encode());
         let mut rows = vec![("Health", health(&shared))];
+        rows.extend(rejected(&metrics).map(|files| ("Rejected files", files)));
         rows.extend(shared.monitor.zone_problem().map(|problem| ("Zones", problem)));
         rows.extend(of_roles.iter().map(|(heading, text)| (*heading, text())));
         rows.push(("Disk", disk(&config.common.path_prefix)));
@@ -35,6 +36,22 @@ fn health(shared: &Shared) -> String {
     let dependencies = shared.monitor.dependencies().into_iter().rev();
     let failures: Vec<_> = dependencies.filter_map(|(it, cause)| Some(format!("{} ({})", it.name(), cause?))).collect();
     if failures.is_empty() { "No dependency fails.".to_owned() } else { format!("Failing: {}.", failures.join("; ")) }
+}
+
+/// Names the files whose last change could not be loaded.
+fn rejected(metrics: &str) -> Option<String> {
+    let failed = |metric, label| {
+        let values = sums_by(metrics, metric, label).into_iter();
+        values.filter(|(_, is_loaded)| *is_loaded == 0.0).map(|(name, _)| name.to_owned())
+    };
+    let mut files = Vec::from_iter(failed("skald_auth_last_reload_successful", "setting"));
+    files.extend(failed("skald_tls_last_reload_successful", "setting"));
+    files.extend(failed("loki_ruler_config_last_reload_successful", "user").map(|it| format!("the rules of {it}")));
+    if metrics.lines().any(|line| line == "loki_runtime_config_last_reload_successful 0") {
+        files.push("runtime_config.file".to_owned());
+    }
+    let advice = "The last valid version stays in effect. The log of this process has the reason.";
+    (!files.is_empty()).then(|| format!("{}. {advice}", files.join(", ")))
 }
 
 fn disk(path: &Path) -> String {
@@ -94,6 +111,17 @@ fn refused(config: &Config, metrics: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn rejected_files_are_named() {
+        let metrics = "skald_auth_last_reload_successful{setting=\"auth.users_file\"} N\n\
+                       skald_tls_last_reload_successful{setting=\"cluster_tls\"} N\n\
+                       loki_ruler_config_last_reload_successful{user=\"shop\"} N\n\
+                       loki_runtime_config_last_reload_successful N\n";
+        assert_eq!(rejected(&metrics.replace('N', "1")), None);
+        let text = rejected(&metrics.replace('N', "0")).unwrap();
+        assert!(text.starts_with("auth.users_file, cluster_tls, the rules of shop, runtime_config.file. "), "{text}");
+    }
 
     #[test]
     fn retention_says_when_other_files_suspend_the_limit_of_the_disk() {

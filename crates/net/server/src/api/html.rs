@@ -62,6 +62,12 @@ impl Markup {
         Self(format!("<button name=\"{}\" value=\"{}\">{}</button>", escaped(name), escaped(value), escaped(text)))
     }
 
+    /// Hides the fragment behind `action`, whose click reveals it below `question`. A double click hides it again.
+    #[must_use]
+    pub fn behind_question(self, action: &str, question: &str) -> Self {
+        Self(format!("<details><summary>{}</summary>{}{self}</details>", escaped(action), Self::paragraph(question)))
+    }
+
     /// A table row, with a CSS class if one is given.
     pub fn row(class: Option<&str>, cells: impl IntoIterator<Item = Self>) -> Self {
         let class = class.map(|class| format!(" class=\"{}\"", escaped(class))).unwrap_or_default();
@@ -157,10 +163,10 @@ mod tests {
         let text = "\"><i>";
         let cells =
             [Markup::text(text), Markup::code(text), Markup::link(text, text), Markup::button(text, text, text)];
-        let table = Markup::table(&[text], [Markup::row(Some(text), cells)]).in_form();
+        let table = Markup::table(&[text], [Markup::row(Some(text), cells)]).in_form().behind_question(text, text);
         let page = Markup::from_iter([Markup::paragraph(text), Markup::preformatted(text), table]).to_string();
         assert!(!page.contains("<i>"), "{page}");
-        assert_eq!(page.matches("&quot;&gt;&lt;i&gt;").count(), 11, "{page}");
+        assert_eq!(page.matches("&quot;&gt;&lt;i&gt;").count(), 13, "{page}");
     }
 
     #[test]
