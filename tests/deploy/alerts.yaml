@@ -70,3 +70,12 @@ tests:
           - {labels: '{namespace="old", severity="critical"}', value: 1}
           - {labels: '{namespace="removing", severity="critical"}', value: 1}
           - {labels: '{namespace="keeping", severity="warning"}', value: 1}
+  # Messages wait for a webhook that is down, and none is dropped.
+  - interval: 1m
+    input_series:
+      - {series: 'loki_prometheus_notifications_queue_length{namespace="behind"}', values: 1+0x15}
+      - {series: 'loki_prometheus_notifications_queue_length{namespace="busy"}', values: 1 0 1 1 1 1 0 1 1 1 1 0 1 1 1 1}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="SkaldAlertsNotSent", namespace="behind"}', value: 1}]

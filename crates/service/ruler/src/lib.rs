@@ -67,5 +67,5 @@ mod shared;
 mod tests;
 mod worker;
 
-pub use notify::Delivery;
+pub use notify::{Delivery, GivenUp};
 pub use service::{Ruler, RulerError, RulerParts};

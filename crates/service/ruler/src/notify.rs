@@ -5,11 +5,13 @@
 //! that still fire are sent again in the next round.
 //!
 //! A `webhook` gets each change once: as Alertmanager would post it, or as a `digest` in the format of a `chat` service.
+//! While it is down, the changes wait in the queue's `backlog`.
 //!
 //! Each queue keeps the result of its last `delivery`.
 //!
 //! A queue that cannot reach its receiver uses another ruler as a `relay`. `reach` has that ruler's side, and the probes.
 
+mod backlog;
 mod chat;
 #[cfg(test)]
 mod chat_tests;
@@ -21,6 +23,8 @@ mod reach;
 mod relay;
 mod target;
 mod webhook;
+#[cfg(test)]
+mod webhook_tests;
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -43,18 +47,18 @@ use crate::{
     senders::Senders,
 };
 use chat::Chat;
-pub use delivery::Delivery;
 use delivery::{Attempt, Reporter};
+pub use delivery::{Delivery, GivenUp};
 use discovery::Discovery;
 use queue::{AlertQueue, AlertQueueParts, Receiver};
 pub(crate) use relay::{PATH as RELAY_PATH, Refusal, Relay, Relayed};
 use target::Target;
 
-/// An alert is dropped after waiting for this many resend intervals. Alertmanager would take a much older one for
-/// resolved, and newer ones follow it anyway.
+/// An alert is dropped after waiting this many resend intervals for an Alertmanager, which would take a much older one
+/// for resolved, and newer ones follow it anyway.
 const ROUNDS_QUEUED_MAX: u32 = 2;
 
-/// Maximum number of alerts queued for one Alertmanager. Beyond it the oldest are dropped and counted.
+/// Maximum number of alerts queued for one receiver. Beyond it the oldest are dropped and counted.
 const QUEUE_MAX: usize = 10_000;
 
 /// Holds the tenant during relabelling. A rule cannot forge it. It is not sent, because labels identify an alert.
@@ -200,12 +204,16 @@ impl Notifier {
         let mut tenants = self.tenants.lock();
         let state = tenants.entry(tenant.clone()).or_default();
         if state.config.as_ref() != Some(config) {
-            // The credentials may have changed, so all clients are recreated.
+            // The credentials may have changed, so all clients are recreated. The change may be what ends an outage.
+            let waiting = state.webhook.as_ref().map(AlertQueue::take_all).unwrap_or_default();
             *state = Tenant {
                 config: Some(config.clone()),
                 targets: self.targets(tenant, config),
                 webhook: self.webhook_parts(tenant, config).map(|parts| AlertQueue::start(parts, &self.senders)),
             };
+            if let Some(webhook) = &state.webhook {
+                webhook.push(&waiting);
+            }
         }
         for target in &state.targets {
             target.push(&alerts);

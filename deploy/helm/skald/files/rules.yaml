@@ -351,11 +351,13 @@ groups:
           description: 'Alerts go on meanwhile.'
           runbook: docs/runbooks.md#skaldrulestatenotsaved
       - alert: SkaldAlertsNotSent
-        expr: sum by (namespace, job, user) (rate(loki_prometheus_notifications_dropped_total[5m])) > 0
+        expr: |
+          sum by (namespace, job, user) (rate(loki_prometheus_notifications_dropped_total[5m])) > 0
+          or sum by (namespace, job, user) (min_over_time(loki_prometheus_notifications_queue_length[5m])) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'An Alertmanager does not get alerts of {{ $labels.user }}'
+          summary: 'A receiver does not get alerts of {{ $labels.user }}'
           description: 'It does not answer or refuses them; the log of the ruler has its words.'
           runbook: docs/runbooks.md#skaldalertsnotsent
       - alert: SkaldRecordedSamplesLost

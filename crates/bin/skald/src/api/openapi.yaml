@@ -715,7 +715,8 @@ paths:
       tags: [Rules and alerts]
       summary: List the rule groups of a namespace
       x-roles: [ruler]
-      responses: {"200": {description: "YAML.", content: {application/yaml: {}}}, "404": {$ref: "#/components/responses/gone"}}
+      parameters: [{name: format, in: query, schema: {type: string, enum: [yaml, json], default: yaml}, description: "The format of the response."}]
+      responses: {"200": {description: "The groups.", content: {application/yaml: {}, application/json: {}}}, "404": {$ref: "#/components/responses/gone"}}
     post:
       tags: [Rules and alerts]
       summary: Create or replace a rule group
@@ -746,6 +747,7 @@ paths:
       tags: [Rules and alerts]
       summary: Delete a rule group
       x-roles: [ruler]
+      parameters: [{name: group, in: query, schema: {type: string}, description: "Replaces the name in the path, which cannot be `.` or `..`."}]
       responses: {"202": {description: "Removed.", content: {application/json: {}}}, "404": {$ref: "#/components/responses/gone"}}
       x-examples: [{path: /loki/api/v1/rules/shop/errors, status: 202}]
   /prometheus/api/v1/rules:
@@ -763,7 +765,7 @@ paths:
         - {name: exclude_alerts, in: query, schema: {type: boolean, default: false}, description: "Omits alerts."}
         - {name: group_limit, in: query, schema: {type: integer}, description: "Maximum number of groups per response. `groupNextToken` identifies the next page."}
         - {name: group_next_token, in: query, schema: {type: string}, description: "`groupNextToken` of the previous response."}
-      responses: {"200": {description: "`groups`. `deliveries` has the last delivery to each receiver of alerts: its `receiver`, `accepted`, `result` and `time`.", content: {application/json: {}}}, "400": {description: "Invalid parameter.", content: {application/json: {}}}}
+      responses: {"200": {description: "`groups`. `deliveries` has the last delivery to each receiver of alerts: its `receiver`, `accepted`, `result` and `time`, and for a webhook the messages that are `waiting` or `given_up`.", content: {application/json: {}}}, "400": {description: "Invalid parameter.", content: {application/json: {}}}}
       x-examples: [{params: {type: alert}, status: 200}]
   /prometheus/api/v1/alerts:
     x-needs: rules
@@ -779,7 +781,7 @@ paths:
       tags: [Rules and alerts]
       summary: Tell whether the tenant's alerts have receivers
       x-roles: [ruler]
-      responses: {"200": {description: "`has_receivers`.", content: {application/json: {}}}}
+      responses: {"200": {description: "`has_receivers`, and the default `evaluation_interval` in seconds.", content: {application/json: {}}}}
       x-examples: [{params: {}, status: 200}]
     post:
       tags: [Rules and alerts]

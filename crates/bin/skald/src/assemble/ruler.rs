@@ -72,8 +72,13 @@ fn describe(mut deliveries: Vec<(TenantId, Delivery)>) -> String {
         return "This ruler has sent none. Each ruler shows its own.".to_owned();
     }
     deliveries.sort_by_key(|(tenant, delivery)| (delivery.accepted, tenant.clone()));
-    let sentence =
-        |(tenant, it): &(TenantId, Delivery)| format!("{} of {tenant}, at {}: {}.", it.receiver, it.time, it.result);
+    let sentence = |(tenant, it): &(TenantId, Delivery)| {
+        let backlog = match (it.waiting, it.given_up.iter().map(|rule| rule.messages).sum::<u64>()) {
+            (0, 0) => String::new(),
+            (waiting, given_up) => format!(" (messages waiting: {waiting}, given up: {given_up})"),
+        };
+        format!("{} of {tenant}, at {}: {}{backlog}.", it.receiver, it.time, it.result)
+    };
     let more = deliveries.len().saturating_sub(DELIVERIES_MAX);
     let shown = deliveries.iter().take(DELIVERIES_MAX).map(sentence);
     shown.chain((more > 0).then(|| format!("There are {more} more."))).collect::<Vec<_>>().join(" ")

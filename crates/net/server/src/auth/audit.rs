@@ -49,8 +49,8 @@ const OTHERS: &[&[&str]] = &[
     &["limit", "line_limit", "field_limit", "direction", "interval", "by", "targetLabels", "columns", "order", "deep"],
     // The time range of a saved search.
     &["from", "to"],
-    // The rules that are listed.
-    &["labels", "type", "file[]", "rule_group[]", "rule_name[]"],
+    // The rules that are listed or deleted.
+    &["labels", "type", "group", "file[]", "rule_group[]", "rule_name[]"],
     // The kind of a change.
     &["force", "flush", "terminate", "delete_ring_tokens", "format", "final"],
 ];

@@ -94,14 +94,21 @@ pub(super) async fn own_deliveries(State(shared): State<Arc<Shared>>, Tenant(ten
     Json(shared.notifier.deliveries(&tenant))
 }
 
-/// The last delivery of any ruler to each receiver of `tenant`.
+/// The last delivery of any ruler to each receiver of `tenant`, with the backlogs of all rulers.
 pub(super) async fn all_deliveries(shared: &Shared, tenant: &TenantId) -> Vec<Delivery> {
     let requests = others(shared).into_iter().map(|ruler| fetch::<Delivery>(shared, tenant, ruler, DELIVERIES_PATH));
     // Rulers of 1.2.0 lack the route, and the request for groups logs any other failure.
     let mut all: Vec<Delivery> = join_all(requests).await.into_iter().flatten().flatten().collect();
     all.extend(shared.notifier.deliveries(tenant));
     all.sort_by(|a, b| a.receiver.cmp(&b.receiver).then(b.time.cmp(&a.time)));
-    all.dedup_by(|a, b| a.receiver == b.receiver);
+    all.dedup_by(|older, latest| {
+        let is_same = older.receiver == latest.receiver;
+        if is_same {
+            latest.waiting += older.waiting;
+            latest.given_up.append(&mut older.given_up);
+        }
+        is_same
+    });
     all
 }
 

@@ -68,8 +68,16 @@ async fn rules(
         let (shared, tenant) = (&shared, tenant.clone());
         async move { all_deliveries(shared, &tenant).await }
     }));
+    let is_bounded = tenant.as_ref().is_ok_and(|Bounded(_, bound)| !bound.is_open());
     match tokio::join!(groups(&shared, tenant), deliveries) {
-        (Ok((mut groups, _memory)), deliveries) => {
+        (Ok((mut groups, _memory)), mut deliveries) => {
+            if is_bounded {
+                // The names of other rules are hidden from a user with a selector.
+                let is_visible = |name: &str| groups.iter().flat_map(|group| &group.rules).any(|it| it.name == name);
+                for delivery in deliveries.iter_mut().flatten() {
+                    delivery.given_up.retain(|given_up| is_visible(&given_up.alert));
+                }
+            }
             let next = filter.apply(&mut groups);
             let mut data = json!({ "groups": groups });
             if let Some(deliveries) = deliveries.filter(|all| !all.is_empty()) {

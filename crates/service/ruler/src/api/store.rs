@@ -62,32 +62,25 @@ async fn list(
     Bounded(tenant, bound): Bounded,
     Query(params): Query<BTreeMap<String, String>>,
 ) -> Result<Response, ApiError> {
-    listing(&shared, &tenant, &bound, None, params.get("labels").map_or("", String::as_str)).await
+    let labels = params.get("labels").cloned().unwrap_or_default();
+    let rules = visible(&shared, &tenant, &bound).await.map_err(store_error)?;
+    shared.workers.run(move |_| write_listing(rules, &labels, false)).await.map_err(job_error)?
 }
 
 async fn list_namespace(
     State(shared): App,
     Bounded(tenant, bound): Bounded,
     Path(namespace): Path<String>,
+    Query(params): Query<BTreeMap<String, String>>,
 ) -> Result<Response, ApiError> {
-    listing(&shared, &tenant, &bound, Some(&namespace), "").await
+    let is_json = params.get("format").is_some_and(|format| format == "json");
+    let mut rules = visible(&shared, &tenant, &bound).await.map_err(store_error)?;
+    rules.retain(|key, _| key.namespace == namespace);
+    shared.workers.run(move |_| write_listing(rules, "", is_json)).await.map_err(job_error)?
 }
 
 /// Lists groups by namespace. If `labels` is given as `name:value,name:value`, only rules with those labels are listed.
-async fn listing(
-    shared: &Shared,
-    tenant: &TenantId,
-    bound: &Bound,
-    namespace: Option<&str>,
-    labels: &str,
-) -> Result<Response, ApiError> {
-    let mut rules = visible(shared, tenant, bound).await.map_err(store_error)?;
-    rules.retain(|key, _| namespace.is_none_or(|namespace| namespace == key.namespace));
-    let labels = labels.to_owned();
-    shared.workers.run(move |_| write_listing(rules, &labels)).await.map_err(job_error)?.map(yaml)
-}
-
-fn write_listing(rules: RuleSet, labels: &str) -> Result<String, ApiError> {
+fn write_listing(rules: RuleSet, labels: &str, is_json: bool) -> Result<Response, ApiError> {
     let _copies = Reservation::of(rules.values().map(|group| WRITING_COPIES * group.bytes()).sum());
     let required: Vec<(&str, &str)> = labels.split(',').filter_map(|pair| pair.split_once(':')).collect();
     let mut groups: BTreeMap<String, Vec<RuleGroup>> = BTreeMap::new();
@@ -108,7 +101,7 @@ fn write_listing(rules: RuleSet, labels: &str) -> Result<String, ApiError> {
     if groups.is_empty() {
         return Err(api_error(StatusCode::NOT_FOUND, "no rule groups found").with_code(ErrorCode::NoRuleGroups));
     }
-    Ok(skald_rules::listing_to_yaml(&groups))
+    Ok(if is_json { Json(groups).into_response() } else { yaml(skald_rules::listing_to_yaml(&groups)) })
 }
 
 async fn read(
@@ -207,7 +200,10 @@ async fn delete(
     State(shared): App,
     Bounded(tenant, bound): Bounded,
     Path((namespace, group)): Path<(String, String)>,
+    Query(mut params): Query<BTreeMap<String, String>>,
 ) -> Result<Response, ApiError> {
+    // Clients resolve `.` and `..` in a path, even if they are escaped.
+    let group = params.remove("group").unwrap_or(group);
     let removed = remove(&shared, &tenant, &bound, |key| key.namespace == namespace && key.group == group).await?;
     if removed { Ok(accepted()) } else { Err(api_error(StatusCode::NOT_FOUND, "group does not exist")) }
 }

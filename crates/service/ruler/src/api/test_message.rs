@@ -25,7 +25,8 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
 }
 
 async fn describe(State(shared): State<Arc<Shared>>, Bounded(tenant, _): Bounded) -> Json<Value> {
-    Json(json!({"has_receivers": shared.notifier.has_receivers(&tenant)}))
+    let interval = shared.config.evaluation_interval.0.as_secs_f64();
+    Json(json!({"has_receivers": shared.notifier.has_receivers(&tenant), "evaluation_interval": interval}))
 }
 
 async fn send(

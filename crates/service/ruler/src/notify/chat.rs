@@ -12,7 +12,7 @@ use skald_model::TenantId;
 
 use super::{
     WireAlert,
-    digest::{Digest, Link, split_off_surplus},
+    digest::{Digest, Link, remove_surplus},
 };
 
 /// Teams shows no more buttons on a card.
@@ -55,9 +55,9 @@ impl Chat {
         }
     }
 
-    /// Keeps the alerts that one message covers, and returns the others.
-    pub(super) fn split_off_surplus(&self, alerts: &mut Vec<Arc<WireAlert>>) -> Vec<Arc<WireAlert>> {
-        split_off_surplus(alerts, self.digest_bytes_max)
+    /// Keeps the alerts that one message covers.
+    pub(super) fn remove_surplus(&self, alerts: &mut Vec<Arc<WireAlert>>) {
+        remove_surplus(alerts, self.digest_bytes_max);
     }
 
     /// Adds the message about `alerts` to `request`.

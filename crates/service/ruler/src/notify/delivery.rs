@@ -25,6 +25,23 @@ pub struct Delivery {
     pub result: String,
     /// RFC 3339 with milliseconds, which sorts as text.
     pub time: String,
+    /// The messages that wait until a webhook is back.
+    #[serde(default)]
+    pub waiting: usize,
+    /// The rules whose messages a webhook has not got in the last day, because it refused them or too many waited.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub given_up: Vec<GivenUp>,
+}
+
+/// The messages of one rule that were given up.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GivenUp {
+    /// The name of the rule's alerts.
+    pub alert: String,
+    /// Their number.
+    pub messages: u64,
+    /// The time of the last, like [`Delivery::time`].
+    pub time: String,
 }
 
 /// Reports the attempts to send one alert, by the keys of the receivers. It closes once no queue has the alert.
@@ -38,6 +55,8 @@ pub(super) struct Attempt {
     is_accepted: bool,
     /// The receiver, or a proxy in front of it, has answered with an error.
     pub(super) is_refusal: bool,
+    waiting: usize,
+    given_up: Vec<GivenUp>,
 }
 
 impl Attempt {
@@ -55,7 +74,19 @@ impl Attempt {
     }
 
     pub(super) fn failed(result: &str) -> Self {
-        Self { time: Timestamp::now(), result: result.to_owned(), is_accepted: false, is_refusal: false }
+        Self {
+            time: Timestamp::now(),
+            result: result.to_owned(),
+            is_accepted: false,
+            is_refusal: false,
+            waiting: 0,
+            given_up: Vec::new(),
+        }
+    }
+
+    /// Adds the state of a webhook's queue. Its messages wait only if the attempt has failed.
+    pub(super) fn with_backlog(self, queued: usize, given_up: Vec<GivenUp>) -> Self {
+        Self { waiting: if self.is_accepted { 0 } else { queued }, given_up, ..self }
     }
 
     pub(super) fn is_recent(&self) -> bool {
@@ -63,6 +94,7 @@ impl Attempt {
     }
 
     pub(super) fn shown_as(self, receiver: String) -> Delivery {
-        Delivery { receiver, accepted: self.is_accepted, result: self.result, time: format!("{:.3}", self.time) }
+        let Self { time, result, is_accepted: accepted, waiting, given_up, .. } = self;
+        Delivery { receiver, accepted, result, time: format!("{time:.3}"), waiting, given_up }
     }
 }

@@ -55,7 +55,7 @@ struct Rule<'a> {
 }
 
 impl Digest {
-    /// Describes `alerts`, from which [`split_off_surplus`] has removed those that do not fit. Text and links take at
+    /// Describes `alerts`, from which [`remove_surplus`] has removed those that do not fit. Text and links take at
     /// most `bytes_max`. `escape` is applied to all that comes from alerts.
     pub(super) fn new(
         tenant: &TenantId,
@@ -75,16 +75,15 @@ impl Digest {
     }
 }
 
-/// Keeps the alerts of as many rules as fit in a digest of `bytes_max`, and returns the others.
-pub(super) fn split_off_surplus(alerts: &mut Vec<Arc<WireAlert>>, bytes_max: usize) -> Vec<Arc<WireAlert>> {
+/// Keeps the alerts of as many rules as fit in a digest of `bytes_max`.
+pub(super) fn remove_surplus(alerts: &mut Vec<Arc<WireAlert>>, bytes_max: usize) {
     let mut names: HashSet<String> = HashSet::new();
-    let is_surplus = |alert: &mut Arc<WireAlert>| {
+    alerts.retain(|alert| {
         if names.len() < bytes_max / RULE_BYTES_MIN {
             names.insert(name_of(alert).to_owned());
         }
-        !names.contains(name_of(alert))
-    };
-    alerts.extract_if(.., is_surplus).collect()
+        names.contains(name_of(alert))
+    });
 }
 
 /// The first link of each rule, as far as they fit in a message of `bytes_max`. One that is too long even alone loses its
@@ -151,7 +150,7 @@ fn by_rule(alerts: &[Arc<WireAlert>]) -> Vec<Rule<'_>> {
     rules
 }
 
-fn name_of(alert: &WireAlert) -> &str {
+pub(super) fn name_of(alert: &WireAlert) -> &str {
     alert.labels.get("alertname").map_or("alert", String::as_str)
 }
 

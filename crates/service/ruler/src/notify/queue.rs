@@ -1,9 +1,9 @@
 //! A bounded queue of alerts for one Alertmanager or webhook, and the task that sends them.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use reqwest::{Client, RequestBuilder};
+use reqwest::{Client, RequestBuilder, StatusCode};
 use skald_model::TenantId;
 use skald_monitor::Dependency;
 use skald_ring::Instance;
@@ -18,10 +18,11 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     WireAlert,
+    backlog::Backlog,
     chat::Chat,
     delivery::Attempt,
     relay::{Relay, Relayed},
-    webhook::{self, Delivered},
+    webhook,
 };
 use crate::{
     client::{ClientAuth, ClientError, Connection, is_transient},
@@ -32,7 +33,7 @@ use crate::{
 /// Maximum number of alerts per request: large enough to send a storm in a few requests, small enough to retry.
 const BATCH: usize = 256;
 
-/// Attempts for one batch. The Alertmanager may be restarting.
+/// Attempts for one batch. The Alertmanager may be restarting. A webhook then gets further rounds of attempts.
 const ATTEMPTS: u32 = 5;
 
 /// Timeout for an Alertmanager's response.
@@ -61,11 +62,6 @@ impl Receiver {
         !matches!(self, Self::Alertmanager)
     }
 
-    /// Maximum number of alerts per request. A chat message counts any number of them.
-    fn batch_max(self) -> usize {
-        if matches!(self, Self::Chat(_)) { usize::MAX } else { BATCH }
-    }
-
     /// Least time from a request, which may have ended in `error`, to the next request. Services ban senders that ignore their limits.
     fn pause_after(self, error: Option<&ClientError>) -> Duration {
         let asked = match error {
@@ -88,7 +84,7 @@ pub(super) struct AlertQueueParts {
     pub(super) tenant: TenantId,
     /// Maximum number of queued alerts.
     pub(super) capacity: usize,
-    /// Older alerts are dropped.
+    /// Older alerts for an Alertmanager are dropped. A webhook that is down is tried again within this time.
     pub(super) age_max: Duration,
     /// Labels of its metrics.
     pub(super) labels: [(&'static str, String); 1],
@@ -148,7 +144,7 @@ pub(super) struct AlertQueue {
 
 struct Shared {
     parts: AlertQueueParts,
-    queue: Mutex<VecDeque<Arc<WireAlert>>>,
+    queue: Mutex<Backlog>,
     filled: Notify,
     last_attempt: Mutex<Option<Attempt>>,
 }
@@ -171,7 +167,13 @@ impl AlertQueue {
 
     /// The key of its receiver, and the last attempt to post to that.
     pub(super) fn last_attempt(&self) -> (u64, Option<Attempt>) {
-        (self.shared.parts.key(), self.shared.last_attempt.lock().clone())
+        let Shared { parts, queue, last_attempt, .. } = &*self.shared;
+        let mut attempt = last_attempt.lock().clone();
+        if parts.receiver.is_webhook() {
+            let queue = queue.lock();
+            attempt = attempt.map(|attempt| attempt.with_backlog(queue.alerts.len(), queue.given_up()));
+        }
+        (parts.key(), attempt)
     }
 
     /// Records that the `alerts` cannot be sent yet.
@@ -180,22 +182,23 @@ impl AlertQueue {
     }
 
     pub(super) fn take_all(&self) -> Vec<Arc<WireAlert>> {
-        let parts = &self.shared.parts;
-        let alerts = std::mem::take(&mut *self.shared.queue.lock());
-        parts.metrics.queued.get_or_create(&parts.labels).dec_by(alerts.len() as i64);
-        alerts.into()
+        self.shared.change(Backlog::take_all)
     }
 
-    /// Queues alerts. Drops those that are too old, and the oldest if the queue is full.
+    /// Queues alerts. Drops the oldest if the queue is full, and those that are too old for an Alertmanager.
     pub(super) fn push(&self, alerts: &[Arc<WireAlert>]) {
         let parts = &self.shared.parts;
-        let mut queue = self.shared.queue.lock();
-        queue.extend(alerts.iter().cloned());
-        let outdated = queue.iter().take_while(|alert| alert.created.elapsed() > parts.age_max).count();
-        let excess = queue.len().saturating_sub(parts.capacity).max(outdated);
-        queue.drain(..excess);
-        parts.metrics.queued.get_or_create(&parts.labels).inc_by(alerts.len() as i64 - excess as i64);
-        drop(queue);
+        let excess = self.shared.change(|backlog| {
+            if parts.receiver.is_webhook() {
+                return backlog.add_events(alerts, parts.capacity);
+            }
+            let queue = &mut backlog.alerts;
+            queue.extend(alerts.iter().cloned());
+            let outdated = queue.iter().take_while(|alert| alert.created.elapsed() > parts.age_max).count();
+            let excess = queue.len().saturating_sub(parts.capacity).max(outdated);
+            queue.drain(..excess);
+            excess
+        });
         if excess > 0 {
             parts.metrics.dropped.get_or_create(&parts.labels).inc_by(excess as u64);
             tracing::warn!(alertmanager = parts.name(), dropped = excess, "alerts wait too long for an Alertmanager");
@@ -230,51 +233,43 @@ impl Drop for InFlight<'_> {
 
 impl Shared {
     async fn run(&self) {
-        let AlertQueueParts { labels, metrics, drain, auth, receiver, .. } = &self.parts;
+        let AlertQueueParts { drain, auth, receiver, .. } = &self.parts;
         let mut route =
             Route { direct: Connection::new(auth.clone(), RESPONSE_TIMEOUT), relayed_by: None, failed_relays: 0 };
-        let mut delivered = receiver.is_webhook().then(Delivered::default);
+        let mut batch_max = BATCH;
         loop {
-            let mut batch: Vec<Arc<WireAlert>> = {
-                let mut queue = self.queue.lock();
-                let size = queue.len().min(receiver.batch_max());
-                queue.drain(..size).collect()
-            };
+            let batch = self.next_batch(batch_max);
             if batch.is_empty() {
                 let drained = drain.run_until_cancelled(self.filled.notified()).await.is_none();
                 // Alerts queued just before the drain are still sent.
-                if drained && self.queue.lock().is_empty() {
+                if drained && self.queue.lock().alerts.is_empty() {
                     return;
                 }
                 continue;
             }
-            metrics.queued.get_or_create(labels).dec_by(batch.len() as i64);
-            if let Some(delivered) = &mut delivered {
-                delivered.retain_new(&mut batch);
-            }
-            if let Receiver::Chat(chat) = receiver {
-                self.put_back(chat.split_off_surplus(&mut batch));
-            }
-            if batch.is_empty() {
-                continue;
-            }
-            let count = batch.len() as u64;
-            let mut in_flight = InFlight { parts: &self.parts, alerts: count, sent: 0 };
-            let outcome = self.deliver(&mut route, &mut batch).await;
-            match &outcome {
-                Ok(()) => {
-                    in_flight.sent = batch.len() as u64;
-                    if let Some(delivered) = &mut delivered {
-                        delivered.add(&batch);
+            let count = batch.len();
+            let outcome = match receiver {
+                Receiver::Alertmanager => self.send_to_alertmanager(&mut route, batch).await,
+                Receiver::Webhook | Receiver::Chat(_) => self.send_to_webhook(&mut route, batch).await,
+            };
+            let mut pause = receiver.pause_after(outcome.as_ref().err());
+            batch_max = BATCH;
+            if let Err(error) = &outcome {
+                tracing::warn!(alertmanager = self.parts.name(), %error, count, "alerts could not be sent");
+                if receiver.is_webhook() && is_retryable(error) {
+                    if drain.is_cancelled() {
+                        return;
+                    }
+                    pause = pause.max(self.parts.age_max.min(BACKOFF_MAX));
+                    // The webhook may be up, and fail over one alert. That must not hold back the others for ever.
+                    if matches!(error, ClientError::Rejected(it) if it.status == StatusCode::INTERNAL_SERVER_ERROR) {
+                        if count == 1 {
+                            self.change(Backlog::rotate);
+                        }
+                        batch_max = 1;
                     }
                 }
-                Err(error) => {
-                    tracing::warn!(alertmanager = self.parts.name(), %error, count, "alerts could not be sent")
-                }
             }
-            // The sender of a test message waits until no queue has it.
-            drop((in_flight, batch));
-            let pause = receiver.pause_after(outcome.as_ref().err());
             if !pause.is_zero() {
                 // A shutdown has no time for the pause, and services tolerate a short burst.
                 drain.run_until_cancelled(sleep(pause)).await;
@@ -282,22 +277,66 @@ impl Shared {
         }
     }
 
-    /// Returns alerts to the front of the queue.
-    fn put_back(&self, alerts: Vec<Arc<WireAlert>>) {
-        self.parts.metrics.queued.get_or_create(&self.parts.labels).inc_by(alerts.len() as i64);
+    /// Changes the queue, and its length in the metrics.
+    fn change<T>(&self, change: impl FnOnce(&mut Backlog) -> T) -> T {
         let mut queue = self.queue.lock();
-        for alert in alerts.into_iter().rev() {
-            queue.push_front(alert);
-        }
+        let before = queue.alerts.len() as i64;
+        let result = change(&mut queue);
+        self.parts.metrics.queued.get_or_create(&self.parts.labels).inc_by(queue.alerts.len() as i64 - before);
+        result
     }
 
-    /// Sends a batch, with retries. Removes the alerts that become too old to be sent.
-    async fn deliver(&self, route: &mut Route, batch: &mut Vec<Arc<WireAlert>>) -> Result<(), ClientError> {
+    /// Returns the alerts for the next request. Those for a webhook stay in the queue.
+    fn next_batch(&self, batch_max: usize) -> Vec<Arc<WireAlert>> {
+        self.change(|queue| match self.parts.receiver {
+            Receiver::Alertmanager => queue.alerts.drain(..queue.alerts.len().min(batch_max)).collect(),
+            // A chat message counts any number of alerts, and lists those of a rule in order.
+            Receiver::Chat(chat) if batch_max > 1 => {
+                let mut batch = Vec::from_iter(queue.alerts.iter().cloned());
+                chat.remove_surplus(&mut batch);
+                batch
+            }
+            Receiver::Webhook | Receiver::Chat(_) => queue.distinct(batch_max),
+        })
+    }
+
+    async fn send_to_alertmanager(&self, route: &mut Route, mut batch: Vec<Arc<WireAlert>>) -> Result<(), ClientError> {
+        let mut in_flight = InFlight { parts: &self.parts, alerts: batch.len() as u64, sent: 0 };
+        self.deliver(route, &mut batch, self.parts.age_max).await?;
+        in_flight.sent = batch.len() as u64;
+        Ok(())
+    }
+
+    /// Sends a batch, and removes it from the queue unless a later attempt may succeed.
+    async fn send_to_webhook(&self, route: &mut Route, mut batch: Vec<Arc<WireAlert>>) -> Result<(), ClientError> {
+        let AlertQueueParts { metrics, labels, .. } = &self.parts;
+        let outcome = self.deliver(route, &mut batch, Duration::MAX).await;
+        let Err(error) = &outcome else {
+            self.change(|queue| queue.accept(&batch));
+            metrics.sent.get_or_create(labels).inc_by(batch.len() as u64);
+            return outcome;
+        };
+        if is_retryable(error) {
+            // The sender of a test message waits until no queue has it.
+            batch.retain(|alert| alert.reporter.is_some());
+        }
+        let dropped = self.change(|queue| queue.give_up(&batch));
+        metrics.dropped.get_or_create(labels).inc_by(dropped as u64);
+        outcome
+    }
+
+    /// Sends a batch, with retries. Removes the alerts that become older than `age_max`.
+    async fn deliver(
+        &self,
+        route: &mut Route,
+        batch: &mut Vec<Arc<WireAlert>>,
+        age_max: Duration,
+    ) -> Result<(), ClientError> {
         let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         let mut attempt = 1;
         route.relayed_by.take_if(|(_, since)| since.elapsed() >= RELAY_TIME);
         loop {
-            batch.retain(|alert| alert.created.elapsed() <= self.parts.age_max);
+            batch.retain(|alert| alert.created.elapsed() <= age_max);
             if batch.is_empty() {
                 return Ok(());
             }

@@ -1,11 +1,10 @@
-//! What a webhook needs in place of Alertmanager: no repetitions, and the body that Alertmanager would post.
+//! The body that Alertmanager would post to a webhook.
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::BTreeMap,
     fmt::Write as _,
     hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash},
     sync::Arc,
-    time::{Duration, Instant},
 };
 
 use serde_json::{Value, json};
@@ -16,12 +15,6 @@ use super::{
     chat::{for_slack, slack_links},
     digest::{cut, links},
 };
-
-/// Time after which an alert that still fires is posted again. It is Alertmanager's default.
-const REPEAT_INTERVAL: Duration = Duration::from_secs(4 * 3600);
-
-/// Limit on the remembered alerts of one webhook. Further ones are posted with each resend.
-const REMEMBERED_MAX: usize = 100_000;
 
 /// Limit on the `text` of a message. Slack splits longer ones.
 const TEXT_BYTES_MAX: usize = 3500;
@@ -35,30 +28,7 @@ const ALERT_BYTES_MIN: usize = 150;
 /// The `endsAt` of a firing alert.
 const NEVER: &str = "0001-01-01T00:00:00Z";
 
-/// The alerts that a webhook has accepted, with the time at which it did.
-#[derive(Default)]
-pub(super) struct Delivered(HashMap<u64, Instant>);
-
-impl Delivered {
-    /// Keeps the alerts of `batch` that are news to the webhook.
-    pub(super) fn retain_new(&mut self, batch: &mut Vec<Arc<WireAlert>>) {
-        self.0.retain(|_, at| at.elapsed() < REPEAT_INTERVAL);
-        let mut seen = HashSet::new();
-        batch.retain(|alert| !self.0.contains_key(&event(alert)) && seen.insert(event(alert)));
-    }
-
-    pub(super) fn add(&mut self, batch: &[Arc<WireAlert>]) {
-        let room = REMEMBERED_MAX - self.0.len();
-        self.0.extend(batch.iter().take(room).map(|alert| (event(alert), Instant::now())));
-    }
-}
-
-/// Identifies the start or the end of an alert.
-fn event(alert: &WireAlert) -> u64 {
-    hash((&alert.labels, &alert.starts_at, alert.is_resolved))
-}
-
-fn hash(value: impl Hash) -> u64 {
+pub(super) fn hash(value: impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }
 

@@ -1,9 +1,12 @@
-//! Saved searches and test messages through the router.
+//! What the web UI needs: saved searches, its alerts and test messages, through the router.
 
 use super::*;
 
 /// A search in version 1 of its format.
 const STORED: &str = r#"{"name":"Zü/1","query":"{app=\"shop\"}"}"#;
+
+const AS_JSON: &str =
+    r#"{"searches":[{"name":"..","interval":"30s","rules":[{"alert":"A","expr":"vector(0)","for":"1h"}]}]}"#;
 
 #[tokio::test]
 async fn statuses_and_bodies() {
@@ -25,6 +28,16 @@ async fn statuses_and_bodies() {
         (Method::POST, "searches/a%0A", "{a=`b`}", 400, "in one line"),
         (Method::DELETE, "searches/Z%C3%BC%2F1", "", 204, ""),
         (Method::DELETE, "searches/Z%C3%BC%2F1", "", 404, "no search"),
+        (
+            Method::POST,
+            "rules/searches",
+            "{name: '..', interval: 30s, rules: [{alert: A, expr: vector(0), for: 1h}]}",
+            202,
+            "",
+        ),
+        (Method::GET, "rules/searches?format=json", "", 200, AS_JSON),
+        (Method::DELETE, "rules/searches/-?group=..", "", 202, ""),
+        (Method::GET, "rules/searches?format=json", "", 404, "no rule groups"),
         (Method::GET, "alerts/test", "", 200, "true"),
         (Method::POST, "alerts/test", "", 202, r#""result":"accepted""#),
         (Method::POST, "alerts/test", "", 429, "every 30s"),
