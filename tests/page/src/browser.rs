@@ -200,6 +200,27 @@ impl Browser {
     /// # Errors
     /// If there is no such element, or another element covers it.
     pub async fn click(&self, css: &str, text: &str) -> Result<()> {
+        let id = self.find(css, text).await?;
+        self.call(&format!("/element/{id}/click"), json!({})).await.map(drop)
+    }
+
+    /// Like [`Browser::click`], twice in quick succession.
+    ///
+    /// # Errors
+    /// If there is no such element.
+    pub async fn double_click(&self, css: &str, text: &str) -> Result<()> {
+        let element = json!({ELEMENT: self.find(css, text).await?});
+        let script = "arguments[0].scrollIntoView({block: 'center'}); return arguments[0].getBoundingClientRect()";
+        let place = self.call("/execute/sync", json!({"script": script, "args": [element]})).await?;
+        let [x, y] = ["x", "y"].map(|name| place[name].as_f64().unwrap_or_default() + 8.0);
+        for (kind, count) in [("mousePressed", 1), ("mouseReleased", 1), ("mousePressed", 2), ("mouseReleased", 2)] {
+            let event = json!({"type": kind, "x": x, "y": y, "button": "left", "clickCount": count});
+            self.devtools("Input.dispatchMouseEvent", event).await?;
+        }
+        Ok(())
+    }
+
+    async fn find(&self, css: &str, text: &str) -> Result<String> {
         self.shows(css, text).await?;
         let find = format!(
             "[...document.querySelectorAll({})].find((e) => e.checkVisibility() && e.innerText.includes({}))",
@@ -207,8 +228,7 @@ impl Browser {
             json!(text)
         );
         let element = self.value(&find).await?;
-        let id = element[ELEMENT].as_str().with_context(|| format!("{css} {text} has gone"))?;
-        self.call(&format!("/element/{id}/click"), json!({})).await.map(drop)
+        element[ELEMENT].as_str().map(str::to_owned).with_context(|| format!("{css} {text} has gone"))
     }
 
     /// Types `text` into the focused element.

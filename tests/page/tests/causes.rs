@@ -24,10 +24,11 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const ROWS: &str = "[...document.querySelectorAll('#contrast tbody tr')].map(({ cells }) => `${cells[0].innerText}=${cells[1].innerText}`)";
 
 /// Starts an Alertmanager that passes each alert on to `webhook`. Returns its URL once it is ready.
-async fn alertmanager(webhook: &TcpListener) -> Result<(String, Child, TempDir)> {
+pub(crate) async fn alertmanager(webhook: &TcpListener) -> Result<(String, Child, TempDir)> {
     let (folder, address) = (tempfile::tempdir()?, format!("{}:9093", own_address()));
     let receiver = json!({"name": "test", "webhook_configs": [{"url": format!("http://{}", webhook.local_addr()?)}]});
-    let config = json!({"route": {"receiver": "test", "group_wait": "0s"}, "receivers": [receiver]});
+    let route = json!({"receiver": "test", "group_by": ["alertname"], "group_wait": "0s", "group_interval": "1s"});
+    let config = json!({"route": route, "receivers": [receiver]});
     std::fs::write(folder.path().join("alertmanager.json"), config.to_string())?;
     let mut command = Command::new("prometheus-alertmanager");
     command.args(["--config.file=alertmanager.json", "--storage.path=data", "--cluster.listen-address="]);
@@ -80,7 +81,7 @@ async fn from_the_example_to_its_cause_and_to_an_alert_with_its_lines() -> Resul
     browser.search(search).await?;
     browser.shows("#became", "$__range").await?;
     browser.click("#alert", "").await?;
-    browser.shows("dialog code", "$__range {{ $value }}").await?;
+    browser.until("document.querySelector('dialog textarea')?.value.includes('$__range {{ $value }}')").await?;
     browser.shows("dialog label", "receivers see them").await?;
     save_as(&browser, "Payments fail").await?;
 

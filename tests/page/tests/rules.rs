@@ -68,6 +68,8 @@ async fn an_alert_leads_to_its_query_and_to_the_list() -> Result<()> {
 
     browser.open(&format!("{}/?view=rules&tenant=bank", server.url())).await?;
     browser.shows("#rules", "No rules yet").await?;
+    browser.open(&format!("{}/?view=rules&tenant=bank|shop", server.url())).await?;
+    browser.shows("#rules", "belong to one tenant").await?;
     ensure!(browser.problems().await?.is_empty(), "{:?}", browser.problems().await?);
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use skald_access::TokenHash;
-use skald_page_tests::{Browser, Skald};
+use skald_page_tests::{Browser, Key, Skald};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_user_chooses_among_own_tenants() -> Result<()> {
@@ -35,4 +35,74 @@ async fn a_user_chooses_among_own_tenants() -> Result<()> {
     browser.value("document.getElementById('org').value = 'mail'").await?;
     browser.click(".ends button", "Apply").await?;
     browser.shows("#lines .text", "of mail").await
+}
+
+/// Sets `window.isTailOpen` once the server has accepted a live tail.
+const WATCH_TAIL: &str = "const real = fetch; window.fetch = (url, options) => real(url, options).then((answer) => {
+    window.isTailOpen ||= String(url).includes('/tail');
+    return answer;
+});";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_user_sees_the_lines_of_another_tenant_or_the_history_of_another_user() -> Result<()> {
+    let mut server = Skald::start(&["-auth_enabled=true"]).await?;
+    server.push_as("mail", &[("app", "a")], &[(0, "of mail")]).await?;
+    let saving = skald_page_tests::client().post(format!("{}/loki/api/v1/searches/All", server.url()));
+    saving.header("x-scope-orgid", "mail").body("{app=`a`}").send().await?.error_for_status()?;
+    let file = tempfile::NamedTempFile::new()?;
+    let write_users = |names: &[&str]| {
+        let entry = |name: &&str| {
+            let token = TokenHash::of(name.as_bytes());
+            format!("{{name: {name}, tokens: ['{token}'], tenants: [mail], rights: [query, operate]}}")
+        };
+        std::fs::write(&file, format!("users: [{}]", Vec::from_iter(names.iter().map(entry)).join(", ")))
+    };
+    write_users(&["ann"])?;
+    server.kill().await?;
+    server.set(&format!("-auth.users_file={}", file.path().display()));
+    server.restart().await?;
+    let browser = Browser::start(1280, 900).await?;
+    let log_in = async |name: &str| {
+        let headers = serde_json::json!({"headers": {"Authorization": format!("Bearer {name}")}});
+        browser.devtools("Network.enable", serde_json::json!({})).await?;
+        browser.devtools("Network.setExtraHTTPHeaders", headers).await
+    };
+    log_in("ann").await?;
+    let search = format!("{}/?query={{app=`a`}}", server.url());
+
+    for (tenant, expect) in [("shop", "You have no access to shop"), ("日本", "“日本” is no tenant")] {
+        browser.open(&format!("{search}&tenant={tenant}")).await?;
+        browser.shows("#notice", expect).await?;
+        let traces = "document.body.innerText.includes('of mail') || 'skald.tenant' in localStorage";
+        ensure!(browser.value(traces).await? == false, "{tenant} falls back, or is stored");
+    }
+    browser.value(r#"localStorage.setItem('skald.history.mail', '[{"query": "of nobody"}]')"#).await?;
+    browser.click("#notice button", "mail").await?;
+    browser.shows("#lines", "of mail").await?;
+    browser.click("#recent", "").await?;
+    browser.shows(".past", "{app=`a`}").await?;
+    ensure!(browser.value("JSON.stringify(localStorage).includes('of nobody')").await? == false, "it has no owner");
+    browser.press(Key::Escape).await?;
+    browser.click("#save", "").await?;
+    browser.shows(".naming", "Saving needs the permission rules").await?;
+    browser.press(Key::Escape).await?;
+
+    browser.run(WATCH_TAIL).await?;
+    browser.click("#live", "").await?;
+    browser.until("window.isTailOpen").await?;
+    write_users(&["bob"])?;
+    browser.shows("#notice", "access has ended").await?;
+
+    log_in("bob").await?;
+    browser.open(&server.url()).await?;
+    browser.shows("#saved", "All").await?;
+    ensure!(browser.value("document.querySelector('#saved .do')").await?.is_null(), "Delete is offered");
+    browser.click("#recent", "").await?;
+    browser.shows(".panel", "No searches yet").await?;
+
+    std::fs::write(&file, "users: [{name")?;
+    browser.until("fetch('status').then((it) => it.text()).then((text) => text.includes('auth.users_file. '))").await?;
+    browser.open(&format!("{}/ring", server.url())).await?;
+    browser.click("summary", "Forget").await?;
+    browser.shows("details", "Do so only if it will not return").await
 }

@@ -32,7 +32,7 @@ import { buttons, clearWarnings, notify, parts, refresh, reveal, toggleFields } 
 import { more } from './shell/more.js';
 import { chooser, menu, popup } from './shell/popup.js';
 import { choose, settings } from './shell/settings.js';
-import { askForTenant, isAboutTenant } from './shell/tenants.js';
+import { askForTenant, isAboutTenant, takeLinkedTenant, withTenant } from './shell/tenants.js';
 import { now } from './time/now.js';
 import { learnLimit, rangePanel } from './time/range.js';
 import { describe, duration, resolve, stepFor } from './time/time.js';
@@ -50,12 +50,7 @@ import { usage } from './views/usage.js';
 const AGAIN_MS = 3000;
 
 let state = read(location.search);
-// The link of an alert names its tenant. It then leaves the address, where it would undo a later choice.
-const linkedTenant = new URLSearchParams(location.search).get('tenant');
-if (linkedTenant && /^[!-~]+$/.test(linkedTenant)) {
-  choose('tenant', linkedTenant);
-  history.replaceState(history.state, '', write(state));
-}
+takeLinkedTenant();
 /** The time range shown, resolved when a query runs. */
 let span = resolve(state);
 let running = new AbortController();
@@ -166,7 +161,7 @@ function setColumns(names) {
 /** Returns a link to the result, with fixed times. @param {Partial<State>} [change] */
 function link(change) {
   const times = { from: String(Math.floor(span.from)), to: String(Math.ceil(span.to)) };
-  return location.origin + write({ ...state, live: false, refresh: '', ...times, ...change });
+  return withTenant(location.origin + write({ ...state, live: false, refresh: '', ...times, ...change }));
 }
 
 /** @param {boolean} [isRefresh] whether a timer runs it, which must leave the focus and the scroll position alone */
@@ -286,7 +281,7 @@ function fail(error, signal) {
   if (shownKey !== searchKey()) reveal('nothing');
   const status = error instanceof ApiError ? error.status : -1;
   if (isAboutTenant(error)) {
-    askForTenant(run, signal);
+    askForTenant(error, run, signal);
   } else if (status === 0 || status === 503) {
     notify(el('b', null, error.message), ' Trying again every few seconds.');
     setTimeout(() => !signal.aborted && run(), AGAIN_MS);
@@ -337,9 +332,7 @@ popup(buttons.save, 'Save this search', () => [saveForm(sent(logql, span).text, 
 buttons.compare.addEventListener('click', () => contrast.toggle());
 menu(parts.menu, buttons.menu, buttons.link);
 // The dialog is loaded on its first use, which keeps the first view light.
-buttons.alert.addEventListener('click', async () =>
-  (await import('./alerts/alert.js')).alertOn(sent(logql, span).text),
-);
+buttons.alert.addEventListener('click', async () => (await import('./alerts/alert.js')).alertOn(logql));
 const cost = () => [el('pre', { class: 'account', tabindex: 0 }, account || 'No details are available.')];
 popup(buttons.cost, 'Cost of the query', cost, buttons.menu);
 const downloads = (/** @type {() => void} */ close) => {

@@ -12,8 +12,12 @@ macro_rules! files {
 
 files![
     "alerts/alert.js",
+    "alerts/condition.js",
+    "alerts/overview.js",
+    "alerts/preview.js",
     "alerts/rules.js",
     "alerts/saved.js",
+    "alerts/shape.js",
     "api/api.js",
     "api/counts.js",
     "api/pager.js",

@@ -1,204 +1,176 @@
-// Turns a search or a metric query into an alerting rule, and shows when that would have fired in the last day.
+// The dialog that turns a search or a metric query into an alerting rule, and edits that rule.
 
-import { ask, change, nanos } from '../api/api.js';
-import { counting, countTrend } from '../api/counts.js';
-import { several, short } from '../charts/numbers.js';
-import { findsLines } from '../query/logql.js';
-import { checkbox, el, show, svg } from '../shell/dom.js';
+import { ask, change } from '../api/api.js';
+import { findsLines, quote } from '../query/logql.js';
+import { checkbox, el, show } from '../shell/dom.js';
 import { modal } from '../shell/popup.js';
-import { now } from '../time/now.js';
-import { duration, writeTime } from '../time/time.js';
-import { LINK, SEARCHES } from './rules.js';
+import { duration } from '../time/time.js';
+import { groupOf, LINES, measured, narrowed, needsOneSeries, valuesFor, valuesOf } from './condition.js';
+import { Preview } from './preview.js';
+import { deleteAlert, NO_RECEIVER, SEARCHES, storedAlerts } from './rules.js';
 import { namingForm, report } from './saved.js';
+import { countIn, lengthOf, windowsIn, withWindows } from './shape.js';
 
-/** @typedef {{ isSilence: boolean, threshold: number, minutes: number }} Condition */
-/** @typedef {{ time: number, lines: number }} Point */
+/** @typedef {import('./condition.js').Values} Values */
+/** @typedef {import('./rules.js').StoredGroup} StoredGroup */
 
-const MINUTE_MS = 60e3;
-const DAY_MINUTES = 1440;
-const WINDOWS_MINUTES = [1, 5, 15, 60, 360, DAY_MINUTES];
-const LISTED_MAX = 3;
-const METRIC_STEP_MS = 5 * MINUTE_MS;
+const WINDOWS_MS = [1, 5, 15, 60, 360, 1440].map((minutes) => minutes * 60e3);
+const LINE_KINDS = { more: 'more lines than', none: 'no lines' };
+const METRIC_KINDS = { above: 'above', below: 'below' };
 
-const DONE = 'Saved. It is listed under Rules and alerts.';
+/** Pause in typing after which the preview runs. */
+const TYPING_MS = 300;
 
-/** Number of lines that an alert carries. */
-const LINES = 3;
+/** Number of series that are offered. */
+const SERIES_MAX = 200;
 
-/** @param {string} query */
+/** @param {string} query as it was written, with its variables */
 export function alertOn(query) {
-  if (!findsLines(query)) return alertOnMetric(query);
-  const kind = el(
-    'select',
-    { 'aria-label': 'Condition' },
-    el('option', null, 'more lines than'),
-    el('option', null, 'no lines'),
-  );
-  const threshold = el('input', { type: 'number', min: 0, value: 0, 'aria-label': 'Threshold' });
-  const lengths = WINDOWS_MINUTES.map((value) =>
-    el('option', { value, selected: value === 5 }, duration(value * MINUTE_MS)),
-  );
-  const length = el('select', { 'aria-label': 'Window' }, ...lengths);
-  const sharing = checkbox(
-    `Include the latest ${LINES} lines. The server’s receivers see them, as do all who may read this rule.`,
-    true,
-  );
-  const condition = () => ({
-    isSilence: kind.selectedIndex === 1,
-    threshold: Number(threshold.value),
-    minutes: Number(length.value),
-  });
-  const preview = el('div', { id: 'preview' });
-  /** The counts for each length of the window. @type {Map<number, Promise<Point[]>>} */
-  const histories = new Map();
-  const draw = async () => {
-    const { isSilence, minutes } = condition();
-    threshold.hidden = isSilence;
-    sharing.label.hidden = isSilence;
-    const history = histories.get(minutes) ?? lastDay(query, minutes, signal);
-    histories.set(minutes, history);
-    show(preview, el('p', { class: 'quiet' }, 'Looking at the last day …'));
-    const content = await history.then(
-      (points) => outcome(points, condition()),
-      (error) => [el('p', { class: 'problem' }, error.message)],
-    );
-    if (minutes === condition().minutes) show(preview, ...content);
-  };
-  const save = async (/** @type {string} */ name) =>
-    change('POST', ['rules', SEARCHES], await groupOf(name, query, condition(), sharing.input.checked));
-  const target = { names, save, done: DONE };
-  const sentence = el('p', { oninput: draw }, 'Alert if there are ', kind, ' ', threshold, ' within ', length);
-  const { signal } = modal('Alert on this search', [
-    el('code', null, query),
-    namingForm(target, sentence, preview, sharing.label),
-    tester(),
-  ]);
-  draw();
+  open(findsLines(query) ? 'Alert on this search' : 'Alert on this query', valuesFor(query));
 }
 
-/** @param {string} query */
-function alertOnMetric(query) {
-  const kind = el('select', { 'aria-label': 'Condition' }, el('option', null, 'above'), el('option', null, 'below'));
-  const threshold = el('input', { type: 'number', step: 'any', value: 0, required: true, 'aria-label': 'Threshold' });
-  const preview = el('div', { id: 'preview' }, el('p', { class: 'quiet' }, 'Looking at the last day …'));
+/** @param {StoredGroup} group @param {Values} values @param {() => void} closed */
+export function editAlert(group, values, closed) {
+  open('Edit this alert', values, group).addEventListener('abort', closed);
+}
+
+/** @param {string} title @param {Values} initial @param {StoredGroup} [edited] */
+function open(title, initial, edited) {
+  const fields = new Fields(initial, () => draw(TYPING_MS));
+  const picture = el('div', { id: 'preview' });
   const save = async (/** @type {string} */ name) => {
-    // A line break ends a comment in the query.
-    const written = `(${query}\n) ${kind.selectedIndex ? '<' : '>'} ${Number(threshold.value)}`;
-    const { data: expr } = await ask('loki/api/v1/format_query', { query: written });
-    const annotations = {
-      summary: `The value is {{ $value | printf "%.6g" }}, ${kind.value} ${Number(threshold.value)}`,
-      [LINK]: 'lines',
+    const stored = await storedAlerts();
+    const [before, replaced] = [edited?.name, name].map((own) => stored.find((group) => group.name === own));
+    if ([before, replaced].some((group) => group && !valuesOf(group)))
+      throw new Error('A rule of this name was written by hand, and is not changed here.');
+    const group = await groupOf(name, fields.values(), before ?? replaced);
+    await change('POST', ['rules', SEARCHES], JSON.stringify(group));
+    // In this order, a failure leaves two rules rather than none.
+    if (before && before.name !== name) await deleteAlert(before.name);
+    edited &&= group;
+  };
+  const names = async () => (await storedAlerts()).map(({ name }) => name);
+  const target = { names, save, done: 'Saved. It is listed under Rules and alerts.', name: edited?.name, isOwn: true };
+  const form = namingForm(target, ...fields.elements, picture, fields.sharing.label);
+  const { signal } = modal(title, [form, tester()]);
+
+  const preview = new Preview(signal);
+  let drawing = new AbortController();
+  signal.addEventListener('abort', () => drawing.abort());
+  /** @param {number} delay */
+  async function draw(delay) {
+    drawing.abort();
+    drawing = new AbortController();
+    const { signal } = drawing;
+    show(picture, el('p', { class: 'quiet' }, 'Trying the rule …'));
+    await new Promise((resolve) => setTimeout(resolve, delay));
+    if (signal.aborted) return;
+    const values = fields.values();
+    // The total is offered even if the series cannot be listed.
+    if (needsOneSeries(values))
+      preview.series(measured(values)).then((series) => !signal.aborted && fields.offer(series), Boolean);
+    const content = await preview
+      .draw(values, lengthOf(edited?.rules[0].for ?? '') || 0, signal)
+      .catch((error) => [el('p', { class: 'problem' }, error.message)]);
+    if (!signal.aborted) show(picture, ...content);
+  }
+  draw(0);
+  return signal;
+}
+
+/** The query and the condition. */
+class Fields {
+  /** @param {Values} initial @param {() => void} changed */
+  constructor(initial, changed) {
+    const { query, threshold, hasLines, nested = [] } = initial;
+    /** @param {() => void} [first] */
+    const onChange = (first) => () => {
+      first?.();
+      this.arrange(this.values());
+      changed();
     };
-    return change('POST', ['rules', SEARCHES], JSON.stringify({ name, rules: [{ alert: name, expr, annotations }] }));
-  };
-  const sentence = el('p', { oninput: () => draw() }, 'Alert for each series whose value is ', kind, ' ', threshold);
-  const { signal } = modal('Alert on this query', [
-    el('code', null, query),
-    namingForm({ names, save, done: DONE }, sentence, preview),
-    tester(),
-  ]);
-  const to = Math.floor(now() / METRIC_STEP_MS) * METRIC_STEP_MS;
-  const times = Array.from(
-    { length: (DAY_MINUTES * MINUTE_MS) / METRIC_STEP_MS },
-    (_, at) => to - at * METRIC_STEP_MS,
-  ).reverse();
-  const steps = { start: nanos(times[0]), end: nanos(to), step: METRIC_STEP_MS / 1000 };
-  const history = ask('loki/api/v1/query_range', { query, ...steps }, signal).then(({ data }) => {
-    /** @type {Map<number, number[]>} */
-    const values = new Map(times.map((time) => [time, []]));
-    for (const [time, value] of data.result.flatMap(
-      (/** @type {import('../charts/metric.js').Matrix} */ series) => series.values,
-    ))
-      if (Number.isFinite(Number(value))) values.get(Math.round(time * 1000))?.push(Number(value));
-    return [...values];
-  });
-  const describe = (/** @type {[number, number[]][]} */ values) => {
-    const [isBelow, limit] = [kind.selectedIndex === 1, Number(threshold.value)];
-    const worst = (/** @type {number[]} */ all) => all.reduce((a, b) => (isBelow === b < a ? b : a), all[0] ?? NaN);
-    const points = values.map(([time, all]) => ({ time, lines: worst(all) }));
-    const extreme = worst(points.map(({ lines }) => lines).filter(Number.isFinite));
-    const range = Number.isNaN(extreme)
-      ? 'It had no value.'
-      : `The ${isBelow ? 'lowest' : 'highest'} value was ${short(extreme)}.`;
-    const fires = (/** @type {Point} */ { lines }) => (isBelow ? lines < limit : lines > limit);
-    return firings(points, fires, isBelow, `${range} This looks at every fifth minute.`);
-  };
-  const draw = async () =>
-    show(preview, ...(await history.then(describe, (error) => [el('p', { class: 'problem' }, error.message)])));
-  draw();
+    const oninput = onChange();
+    this.query = el('textarea', { 'aria-label': 'Query', rows: 2, required: true, spellcheck: false, oninput }, query);
+    this.kind = el('select', { 'aria-label': 'Condition', oninput });
+    this.threshold = el('input', { type: 'number', step: 'any', value: threshold, 'aria-label': 'Threshold', oninput });
+    this.window = el('select', { 'aria-label': 'Window', oninput: onChange(() => this.applyWindow()) });
+    this.series = el('select', { 'aria-label': 'Series', oninput: onChange(() => this.applySeries()) });
+    this.lead = el('span');
+    this.within = el('span', null, ' within ', this.window);
+    this.choice = el('p', null, 'Alert on ', this.series);
+    this.gap = el('p', { class: 'quiet' }, 'Without lines this query may have no value, which ends the alert.');
+    this.sharing = checkbox(
+      `Include the latest ${LINES} lines. The server’s receivers see them, as do all who may read this rule.`,
+      hasLines,
+    );
+    this.elements = [
+      this.query,
+      nested.length > 0 &&
+        el('p', { class: 'problem' }, `The value also had to be ${nested.join(' and ')}. Saving removes that.`),
+      el('p', null, this.lead, this.kind, ' ', this.threshold, this.within),
+      this.choice,
+      this.gap,
+    ];
+    this.arrange(initial);
+  }
+
+  /** @returns {Values} */
+  values() {
+    return {
+      query: this.query.value,
+      kind: /** @type {Values['kind']} */ (this.kind.value),
+      threshold: this.threshold.valueAsNumber,
+      window: Number(this.window.value),
+      hasLines: this.sharing.input.checked,
+    };
+  }
+
+  /** Shows the fields that suit the query and the condition. @param {Values} values */
+  arrange(values) {
+    const isLog = findsLines(values.query);
+    const lengths = [...new Set(windowsIn(values.query).map(({ ms }) => ms))];
+    const hasVariable = isLog || lengths.includes(NaN);
+    const window = hasVariable ? values.window : lengths[0] || values.window;
+    const windows = [...WINDOWS_MS, window];
+    setOptions(this.window, Object.fromEntries(windows.map((ms) => [ms, duration(ms)])), String(window));
+    setOptions(this.kind, isLog ? LINE_KINDS : METRIC_KINDS, values.kind);
+    this.lead.textContent = isLog ? 'Alert if there are ' : 'Alert for each series whose value is ';
+    this.within.hidden = !hasVariable && lengths.length !== 1;
+    const current = this.values();
+    this.threshold.hidden = current.kind === 'none';
+    this.sharing.label.hidden = current.kind !== 'more';
+    this.choice.hidden = !needsOneSeries(current);
+    this.gap.hidden = current.kind !== 'below' || Boolean(countIn(measured(current)));
+    this.offer([]);
+  }
+
+  /** @param {import('./preview.js').Series[]} series */
+  offer(series) {
+    const options = series.slice(0, SERIES_MAX).map(({ metric }) => {
+      const pairs = Object.entries(metric).map(([name, value]) => `${name}=${quote(value)}`);
+      return [JSON.stringify(metric), `{${pairs.join(', ')}}`];
+    });
+    setOptions(this.series, { '': '…', total: 'the total', ...Object.fromEntries(options) }, '');
+  }
+
+  /** A query with fixed windows has the chosen one written into it. */
+  applyWindow() {
+    const { query, window } = this.values();
+    if (windowsIn(query).every(({ ms }) => ms)) this.query.value = withWindows(query, () => `[${duration(window)}]`);
+  }
+
+  applySeries() {
+    const { value } = this.series;
+    if (value) this.query.value = narrowed(this.query.value, value === 'total' ? undefined : JSON.parse(value));
+  }
 }
 
-async function names() {
-  /** @type {import('./rules.js').Group[]} */
-  const groups = (await ask('prometheus/api/v1/rules', {})).data.groups;
-  return groups.filter(({ file }) => file === SEARCHES).map(({ name }) => name);
-}
-
-/** Annotations are templates, so neither the name nor the query goes into one. @param {string} name @param {string} query @param {Condition} condition @param {boolean} hasLines */
-async function groupOf(name, query, { isSilence, threshold, minutes }, hasLines) {
-  const window = duration(minutes * MINUTE_MS);
-  const lines = counting(query, '', window);
-  const written = isSilence ? `(${lines} or vector(0)) == 0` : `${lines} > ${threshold}`;
-  // This expands the spellings for Grafana, which rulers of 1.0.0 take for label filters.
-  const { data: expr } = await ask('loki/api/v1/format_query', { query: written });
-  const summary = isSilence
-    ? `No lines within ${window}`
-    : `Lines within ${window}: {{ $value }}, more than ${threshold}`;
-  /** @type {Record<string, string>} */
-  const annotations = isSilence ? { summary } : { summary, [LINK]: 'lines' };
-  if (hasLines && !isSilence) annotations.lines = `{{ range lines ${LINES} }}{{ or .Summary .Line }}\n{{ end }}`;
-  return JSON.stringify({ name, rules: [{ alert: name, expr, annotations }] });
-}
-
-/** Returns the count that the rule would have seen in each minute. @param {string} query @param {number} minutes @param {AbortSignal} signal */
-async function lastDay(query, minutes, signal) {
-  const to = Math.floor(now() / MINUTE_MS) * MINUTE_MS;
-  const from = to - (DAY_MINUTES + minutes) * MINUTE_MS;
-  const bars = await countTrend(query, { from, to }, DAY_MINUTES + minutes, signal);
-  let lines = 0;
-  const points = bars.map((bar, at) => {
-    lines += bar.total - (bars[at - minutes]?.total ?? 0);
-    return { time: bar.to, lines };
-  });
-  return points.slice(minutes);
-}
-
-/** @param {Point[]} points @param {Condition} condition */
-function outcome(points, { isSilence, threshold, minutes }) {
-  const fires = (/** @type {Point} */ { lines }) => (isSilence ? lines === 0 : lines > threshold);
-  const most = Math.max(...points.map(({ lines }) => lines));
-  const peak = `There were at most ${several(most, 'line')} within ${duration(minutes * MINUTE_MS)}.`;
-  return firings(points, fires, isSilence, peak);
-}
-
-/**
- * Draws the last day, and says when the alert would have fired.
- *
- * @param {Point[]} points @param {(point: Point) => boolean} fires
- * @param {boolean} firesLow whether it fires at values too low to be seen @param {string} remark
- */
-function firings(points, fires, firesLow, remark) {
-  const starts = points.filter((point, at) => fires(point) && !(at > 0 && fires(points[at - 1])));
-  const most = Math.max(...points.map(({ lines }) => lines || 0));
-  const bars = points.map((point, x) => {
-    const height = firesLow && fires(point) ? 1 : point.lines / most;
-    return height > 0 && svg('rect', { class: fires(point) ? 'error' : 'info', x, y: 1 - height, width: 1, height });
-  });
-  const times = starts.slice(-LISTED_MAX).map(({ time }) => writeTime(time));
-  const text = starts.length
-    ? `It would have fired ${several(starts.length, 'time')} in the last day${starts.length > LISTED_MAX ? ', last' : ','} at ${times.join(', ')}.`
-    : 'It would not have fired in the last day.';
-  const drawing = svg(
-    'svg',
-    { viewBox: `0 0 ${points.length} 1`, preserveAspectRatio: 'none', 'aria-hidden': true },
-    ...bars,
+/** @param {HTMLSelectElement} select @param {Record<string, string>} texts by value @param {string} chosen */
+function setOptions(select, texts, chosen) {
+  const options = Object.entries(texts).map(([value, text]) =>
+    el('option', { value, selected: value === chosen }, text),
   );
-  const axis = el(
-    'div',
-    { class: 'span', 'aria-hidden': true },
-    ...['24 hours ago', '12 hours ago', 'now'].map((text) => el('small', null, text)),
-  );
-  return [drawing, axis, el('p', null, `${text} ${remark}`)];
+  show(select, ...options);
 }
 
 function tester() {
@@ -207,10 +179,9 @@ function tester() {
     show(status, 'Waiting for the receivers …');
     report(status, sendTest());
   };
-  const hint = 'Alerts are only listed on this page, until the server has ruler.webhook_url or ruler.alertmanager_url.';
   report(
     status,
-    ask('loki/api/v1/alerts/test', {}).then((answer) => (answer.has_receivers ? '' : hint)),
+    ask('loki/api/v1/alerts/test', {}).then((answer) => (answer.has_receivers ? '' : NO_RECEIVER)),
   );
   return el('p', { class: 'tester' }, el('button', { onclick: send }, 'Send a test message'), status);
 }

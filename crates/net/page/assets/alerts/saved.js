@@ -5,51 +5,77 @@ import { countTrend } from '../api/counts.js';
 import { count } from '../charts/numbers.js';
 import { BARS, sparkline } from '../charts/trend.js';
 import { toWords } from '../query/words.js';
-import { checkbox, deleter, el, show, table } from '../shell/dom.js';
+import { checkbox, deleter, el, ignoreRepeats, show, table } from '../shell/dom.js';
+import { mayChangeRules } from '../shell/tenants.js';
 import { describe, resolve } from '../time/time.js';
-import { REFUSALS } from './rules.js';
+import { failure, REFUSALS } from './rules.js';
 
 /** @typedef {import('../time/time.js').Range} Range */
 
-/** @param {AbortSignal} [signal] @returns {Promise<{ name: string, query: string, range?: Range }[]>} */
+/** @typedef {{ name: string, query: string, range?: Range }} Saved */
+
+/** The saved search that the user has opened or saved since the start page. @type {Saved | undefined} */
+let opened;
+
+/** @param {AbortSignal} [signal] @returns {Promise<Saved[]>} */
 const load = async (signal) => (await ask('loki/api/v1/searches', {}, signal)).data;
 
 /**
  * Returns a form that saves something under a name. It asks before it replaces another.
  *
- * @param {{ names: () => Promise<string[]>, save: (name: string) => Promise<unknown>, done: string }} target
+ * @param {object} target
+ * @param {() => Promise<string[]>} target.names
+ * @param {(name: string) => Promise<unknown>} target.save
+ * @param {string} target.done
+ * @param {string} [target.name] the name to begin with
+ * @param {boolean} [target.isOwn] whether that name is replaced without a question
  * @param {...import('../shell/dom.js').Child} fields
  */
-export function namingForm({ names, save, done }, ...fields) {
+export function namingForm({ names, save, done, name: initial, isOwn }, ...fields) {
   const button = el('button', { class: 'main' }, 'Save');
-  const input = el('input', {
-    type: 'text',
-    required: true,
-    autofocus: true,
-    maxlength: 100,
-    oninput: () => show(button, 'Save'),
-  });
+  const input = el('input', { type: 'text', required: true, autofocus: true, maxlength: 100, value: initial });
+  input.select();
   const status = el('p', { role: 'status' });
+  /** The name that is replaced without a further question. */
+  let own = isOwn ? initial : undefined;
+  let isBusy = false;
+  const check = async () => {
+    if (!(await mayChangeRules())) throw new Error('Saving needs the permission rules.');
+  };
   const store = async () => {
-    const name = input.value.trim();
-    if (button.textContent === 'Save' && (await names()).includes(name)) {
-      show(button, 'Replace');
+    const [name, isConfirmed] = [input.value.trim(), button.textContent === 'Replace'];
+    await check();
+    if (!isConfirmed && name !== own && (await names()).includes(name)) {
+      if (name === input.value.trim()) show(button, 'Replace');
       return 'This name is taken.';
     }
     await save(name);
+    own = name;
+    show(button, 'Save');
     return done;
   };
-  const onsubmit = (/** @type {Event} */ event) => {
+  const onsubmit = async (/** @type {Event} */ event) => {
     event.preventDefault();
-    report(status, store());
+    if (isBusy) return;
+    isBusy = true;
+    await report(status, store());
+    isBusy = false;
   };
-  return el(
+  const oninput = () => {
+    show(button, 'Save');
+    show(status);
+  };
+  check().catch((error) => report(status, Promise.reject(error)));
+  const form = el(
     'form',
-    { class: 'naming', onsubmit },
+    { class: 'naming', onsubmit, oninput },
     el('label', { class: 'name' }, 'Name ', input),
     ...fields,
     el('div', { class: 'submit' }, button, status),
   );
+  ignoreRepeats(button);
+  ignoreRepeats(input);
+  return form;
 }
 
 /** Shows the outcome of a request to the ruler. @param {HTMLElement} status @param {Promise<string>} outcome */
@@ -67,14 +93,19 @@ export function saveForm(query, range) {
     range[end].startsWith('now') ? range[end] : String(span[end]).padStart(13, '0');
   const kept = { from: written('from'), to: written('to') };
   // A search of the past finds nothing without its range.
-  const { label, input } = checkbox(`Keep the time range: ${describe(range)}`, range.to !== 'now');
+  const { label, input } = checkbox(
+    `Keep the time range: ${describe(range)}`,
+    range.to !== 'now' || Boolean(opened?.range),
+  );
   const save = async (/** @type {string} */ name) => {
     await change('POST', ['searches', name], query, input.checked ? kept : {});
     if (input.checked && !(await load()).find((search) => search.name === name)?.range)
       throw new Error('Saved without its time range, which the ruler is too old to keep.');
+    opened = { name, query, range: input.checked ? kept : undefined };
   };
   const names = async () => (await load()).map(({ name }) => name);
-  return namingForm({ names, save, done: 'Saved. It is on the start page of all who may see its streams.' }, label);
+  const done = 'Saved. It is on the start page of all who may see its streams.';
+  return namingForm({ names, save, done, name: opened?.name }, label);
 }
 
 /**
@@ -85,14 +116,18 @@ export function saveForm(query, range) {
  */
 export function savedSearches(current, go, signal) {
   const root = el('div', { id: 'saved', class: 'totals' });
+  opened = undefined;
   const fill = async () => {
-    const searches = await load(signal);
+    const [searches, mayDelete] = await Promise.all([load(signal), mayChangeRules()]);
     const rows = searches.map(({ name, query, range }) => {
-      const run = () => go({ query: toWords(query), ...(range && { from: range.from, to: range.to }) });
+      const run = () => {
+        opened = { name, query, range };
+        go({ query: toWords(query), ...(range && { from: range.from, to: range.to }) });
+      };
       const open = el('button', { class: 'plain', title: query, onclick: run }, name);
       const title = el('div', null, open, el('small', null, describe(range ?? current)));
       const remove = () => change('DELETE', ['searches', name]).then(() => open.closest('tr')?.remove());
-      return [title, el('span', null, '…'), el('span'), deleter(name, remove)];
+      return [title, el('span', null, '…'), el('span'), mayDelete ? deleter(name, remove) : el('span')];
     });
     if (rows.length)
       show(
@@ -111,9 +146,6 @@ export function savedSearches(current, go, signal) {
       }
     }
   };
-  // An installation may have no ruler, and several tenants at once have no searches.
-  fill().catch(
-    (error) => error.status >= 500 && show(root, el('p', { class: 'quiet' }, `Saved searches: ${error.message}`)),
-  );
+  fill().catch((error) => !signal.aborted && show(root, failure('Saved searches', error)));
   return root;
 }

@@ -114,17 +114,37 @@ export async function pushExample(signal) {
 /** @param {URL} address @param {RequestInit & { signal?: AbortSignal }} options */
 async function request(address, options) {
   const { signal } = options;
+  if (!isTenant(settings.tenant))
+    throw new ApiError(
+      400,
+      `“${settings.tenant}” is no tenant: use only a-z, A-Z, 0-9 and !-_.*'().`,
+      'tenant_invalid',
+    );
   const answer = await fetch(address, options).catch((error) => unanswered(error, signal));
   compare(answer);
   if (!answer.ok) {
     const text = await answer.text().catch((error) => unanswered(error, signal));
     // Proxies in front of Skald respond with HTML error pages.
     const isPage = answer.headers.get('content-type')?.startsWith('text/html');
-    const message = isPage || !text.trim() ? `${answer.status} ${answer.statusText}` : text.trim();
+    const message = isPage || !text.trim() ? `${answer.status} ${answer.statusText}` : reasonIn(text);
     throw new ApiError(answer.status, message, answer.headers.get('x-skald-error-code'));
   }
   if (!signal?.aborted) answer.headers.get('x-skald-warning')?.split('; ').forEach(warn);
   return answer;
+}
+
+/** Returns whether a header can name these tenants. @param {string} names */
+export function isTenant(names) {
+  return /^[\w!.*'()|:-]*$/.test(names);
+}
+
+/** Prometheus' API and `format_query` wrap their errors in JSON. @param {string} text */
+function reasonIn(text) {
+  try {
+    return String(JSON.parse(text).error ?? text);
+  } catch {
+    return text.trim();
+  }
 }
 
 /** @param {unknown} error @param {AbortSignal} [signal] @returns {never} */

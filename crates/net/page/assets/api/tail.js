@@ -4,7 +4,7 @@
 import { linesOf } from '../lines/lines.js';
 import { settings } from '../shell/settings.js';
 import { now } from '../time/now.js';
-import { nanos } from './api.js';
+import { ApiError, labelNames, nanos } from './api.js';
 import { Position } from './position.js';
 import { query } from './query.js';
 import { overEvents, overWebSocket } from './transports.js';
@@ -20,6 +20,9 @@ const LIMIT = 5000;
 
 /** Delay before reconnecting. */
 const AGAIN_MS = 2000;
+
+/** The start of the reason with which the server ends the tail of a removed user. */
+const REVOKED = 'access has ended';
 
 /** @typedef {import('../lines/lines.js').Line} Line */
 
@@ -65,8 +68,11 @@ async function listen(transport, text, position, view, signal) {
     const request = { query: text, categorize_labels: true, fields: 'all', cursor: position.cursor };
     const reason = await transport(request, { opened, received }, signal);
     if (signal.aborted || !hasOpened) return;
+    if (reason.startsWith(REVOKED)) throw new ApiError(403, `Live has stopped, because your ${reason}.`);
     view.state(reason || 'The connection has ended. Trying again …');
     await pause(AGAIN_MS, signal);
+    // A WebSocket does not tell why it is refused.
+    await labelNames({ from: now() - ASK_MS, to: now() }, undefined, signal).catch(throwRefusal);
   }
 }
 
@@ -83,6 +89,7 @@ async function poll(text, start, position, view, signal) {
       view.state('');
     } catch (error) {
       if (signal.aborted) return;
+      throwRefusal(error);
       view.state(/** @type {Error} */ (error).message);
     }
     await pause(ASK_MS, signal);
@@ -110,6 +117,11 @@ async function readAll(text, from, to, position, view, signal) {
     if (newest === start) view.warn('polling has left out lines, because too many have the same timestamp');
     start = newest === start ? start + 1n : newest;
   }
+}
+
+/** Ends the tail if trying again cannot help. @param {unknown} error */
+function throwRefusal(error) {
+  if (error instanceof ApiError && (error.status === 401 || error.status === 403)) throw error;
 }
 
 /** @param {number} ms @param {AbortSignal} signal @returns {Promise<void>} */

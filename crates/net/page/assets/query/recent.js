@@ -1,7 +1,8 @@
-// The history of searches, which the browser keeps for each tenant, and examples of plain search.
+// The history of searches, which the browser keeps for each user and tenant, and examples of plain search.
 
-import { el } from '../shell/dom.js';
+import { el, show } from '../shell/dom.js';
 import { settings } from '../shell/settings.js';
+import { currentTenant, whoami } from '../shell/tenants.js';
 
 /** @typedef {Pick<import('./state.js').State, 'query' | 'stages' | 'columns' | 'split'>} Entry */
 
@@ -14,29 +15,49 @@ const EXAMPLES = [
   ['path:/api/* took:>1s', 'a prefix, and a duration'],
 ];
 
-const key = () => `skald.history.${settings.tenant}`;
+/** The start of the keys on a server without users. */
+const SHARED = 'skald.history.';
 
-/** Returns the searches, newest first. @returns {Entry[]} */
-function entries() {
+/** The last lookup of a key. They end in the order in which they began. @type {Promise<string | undefined>} */
+let lookup = Promise.resolve(undefined);
+
+/** Returns the key of the history, or nothing while the user is unknown. */
+function currentKey() {
+  const { tenant } = settings;
+  lookup = Promise.all([whoami(), lookup]).then(([{ user }]) => {
+    if (user === null || tenant !== settings.tenant) return undefined;
+    if (!user) return SHARED + tenant;
+    // With users, nobody knows whose searches these were.
+    for (const key of Object.keys(localStorage)) if (key.startsWith(SHARED)) localStorage.removeItem(key);
+    return `skald.history-of.${JSON.stringify([user, currentTenant()])}`;
+  });
+  // Without local storage there is no history.
+  lookup = lookup.catch(() => undefined);
+  return lookup;
+}
+
+/** Returns the searches, newest first. @param {string | undefined} key @returns {Entry[]} */
+function entries(key) {
   try {
-    return JSON.parse(localStorage.getItem(key()) ?? '[]').filter((/** @type {Entry} */ { query }) => query);
+    return JSON.parse((key && localStorage.getItem(key)) ?? '[]').filter((/** @type {Entry} */ { query }) => query);
   } catch {
     return [];
   }
 }
 
-/** @param {Entry[]} list */
-function store(list) {
+/** @param {string | undefined} key @param {Entry[]} list */
+function store(key, list) {
   try {
-    localStorage.setItem(key(), JSON.stringify(list.slice(0, KEPT_MAX)));
+    if (key) localStorage.setItem(key, JSON.stringify(list.slice(0, KEPT_MAX)));
   } catch {
-    // Without local storage there is no history.
+    // Local storage is full or unavailable.
   }
 }
 
 /** Puts a search at the top of the history. @param {Entry} entry */
-export function record({ query, stages, columns, split }) {
-  store([{ query, stages, columns, split }, ...entries().filter((other) => other.query !== query)]);
+export async function record({ query, stages, columns, split }) {
+  const key = await currentKey();
+  store(key, [{ query, stages, columns, split }, ...entries(key).filter((other) => other.query !== query)]);
 }
 
 /** Returns the content of the panel. @param {(entry: Partial<Entry>) => void} run @param {() => void} close */
@@ -54,16 +75,20 @@ export function recent(run, close) {
       about && el('small', null, about),
     );
   };
-  const clear = () => {
-    store([]);
-    close();
-  };
-  const past = entries();
-  return [
-    el('p', { class: 'quiet' }, past.length ? 'Recent searches' : 'No searches yet'),
-    ...past.map((entry) => button(entry)),
-    past.length > 0 && el('button', { onclick: clear }, 'Clear history'),
-    el('p', { class: 'quiet' }, 'Examples'),
-    ...EXAMPLES.map(([query, about]) => button({ query }, about)),
-  ];
+  const root = el('div');
+  currentKey().then((key) => {
+    const clear = () => {
+      store(key, []);
+      close();
+    };
+    const past = entries(key);
+    show(
+      root,
+      el('p', { class: 'quiet' }, past.length ? 'Recent searches' : 'No searches yet'),
+      ...past.map((entry) => button(entry)),
+      past.length > 0 && el('button', { onclick: clear }, 'Clear history'),
+    );
+    root.querySelector('button')?.focus();
+  });
+  return [root, el('p', { class: 'quiet' }, 'Examples'), ...EXAMPLES.map(([query, about]) => button({ query }, about))];
 }

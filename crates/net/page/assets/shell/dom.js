@@ -102,13 +102,24 @@ export function checkbox(text, checked) {
   return { input, label: el('label', { class: 'check' }, input, el('span', null, text)) };
 }
 
+/** Makes a double click or a held Enter act once, so that neither answers the question that it raises. @param {HTMLElement} element */
+export function ignoreRepeats(element) {
+  const ignore = (/** @type {Event} */ event) => {
+    event.preventDefault();
+    event.stopImmediatePropagation();
+  };
+  element.addEventListener('click', (event) => event.detail > 1 && ignore(event), { capture: true });
+  element.addEventListener('keydown', (event) => event.repeat && event.key === 'Enter' && ignore(event));
+}
+
 /** Creates a button that asks for a second click. @param {string} name @param {() => Promise<unknown>} remove */
 export function deleter(name, remove) {
   const onclick = () => {
     if (button.textContent === 'Delete') show(button, 'Really delete?');
     else remove().catch((error) => button.replaceWith(el('span', { class: 'problem' }, error.message)));
   };
-  const button = el('button', { title: `Delete ${name}`, onclick }, 'Delete');
+  const button = el('button', { title: `Delete ${name}`, onclick, onblur: () => show(button, 'Delete') }, 'Delete');
+  ignoreRepeats(button);
   return el('span', { class: 'do' }, button);
 }
 

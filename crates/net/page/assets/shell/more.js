@@ -5,7 +5,7 @@ import { usageLink } from '../views/usage.js';
 import { el } from './dom.js';
 import { popup } from './popup.js';
 import { choose, settings } from './settings.js';
-import { whoami } from './tenants.js';
+import { chooseTenant, whoami } from './tenants.js';
 
 const KEYS = [
   ['/', 'focus the query'],
@@ -66,7 +66,7 @@ export function more(button, run) {
     });
     const submit = (/** @type {Event} */ event) => {
       event.preventDefault();
-      choose('tenant', tenant.value.trim());
+      chooseTenant(tenant.value.trim());
       close();
       run();
     };

@@ -1,34 +1,86 @@
 // Tenant selection. Users choose among their own tenants. Without users, or with access to all, the name is typed.
 
-import { ask, hasCode } from '../api/api.js';
+import { hasCode, isTenant } from '../api/api.js';
 import { notices } from '../views/notices.js';
 import { el } from './dom.js';
 import { inquire, notify, parts } from './frame.js';
 import { choose, settings } from './settings.js';
 
+/** The only tenant of the user, for which no header is needed. */
+let onlyTenant = '';
+
 /**
- * Returns the user's name and tenants. The list is empty if any tenant is allowed.
+ * Returns the user's name, tenants and rights. The list of tenants is empty if any is allowed. The name is empty on a
+ * server without users, and null if the server does not say. Nothing is cached, since a browser may log in anew at any time.
  *
- * @returns {Promise<{ user: string, tenants: string[] }>}
+ * @returns {Promise<{ user: string | null, tenants: string[], rights?: string[] }>}
  */
 export async function whoami() {
-  // A server or proxy without this endpoint has no users.
-  const me = await ask('loki/api/v1/whoami', {}).catch(() => ({}));
-  const tenants = me.tenants ?? [];
-  return { user: me.user ?? '', tenants: tenants.includes('*') ? [] : tenants };
+  try {
+    // Without the chosen tenant, which may be invalid.
+    const answer = await fetch(new URL('loki/api/v1/whoami', document.baseURI));
+    // A server or proxy without this endpoint has no users.
+    if (!answer.ok) return { user: answer.status === 404 ? '' : null, tenants: [] };
+    const { user, tenants = [], rights } = await answer.json();
+    const own = tenants.includes('*') ? [] : tenants;
+    onlyTenant = own.length === 1 ? own[0] : '';
+    return { user: user ?? '', tenants: own, rights };
+  } catch {
+    return { user: null, tenants: [] };
+  }
+}
+
+export async function mayChangeRules() {
+  return (await whoami()).rights?.includes('rules') ?? true;
+}
+
+/** Returns the tenant of the requests, if the page knows it. */
+export function currentTenant() {
+  return settings.tenant || onlyTenant;
+}
+
+/** Adds the tenant to a link, which would otherwise show the lines of its reader's tenant. @param {string} link */
+export function withTenant(link) {
+  const address = new URL(link);
+  if (currentTenant()) address.searchParams.set('tenant', currentTenant());
+  return address.href;
+}
+
+/** Uses the tenant that the address names, and stores it if the user has it. */
+export async function takeLinkedTenant() {
+  const tenant = new URLSearchParams(location.search).get('tenant');
+  if (!tenant) return;
+  settings.tenant = tenant;
+  const { user, tenants } = await whoami();
+  const isOwn = tenants.length === 0 || tenant.split('|').every((name) => tenants.includes(name));
+  if (user !== null && isOwn && isTenant(tenant) && settings.tenant === tenant) chooseTenant(tenant);
+}
+
+/** Stores the tenant. That of a link leaves the address, where it would undo the choice. @param {string} tenant */
+export function chooseTenant(tenant) {
+  choose('tenant', tenant);
+  const address = new URL(location.href);
+  if (!address.searchParams.has('tenant')) return;
+  address.searchParams.delete('tenant');
+  history.replaceState(history.state, '', address);
 }
 
 /** Returns whether choosing another tenant may fix the error. @param {unknown} error */
 export function isAboutTenant(error) {
-  return hasCode(error, 'tenant_required', 'tenant_denied');
+  return hasCode(error, 'tenant_required', 'tenant_denied', 'tenant_invalid');
 }
 
-/** Prompts for the tenant above the result. @param {() => void} run @param {AbortSignal} signal */
-export async function askForTenant(run, signal) {
+/**
+ * Prompts for the tenant above the result. A refused tenant is never replaced silently, since the lines of another would
+ * pass for its own.
+ *
+ * @param {Error} error @param {() => void} run @param {AbortSignal} signal
+ */
+export async function askForTenant(error, run, signal) {
   const [{ tenants }, found] = await Promise.all([whoami(), notices(signal)]);
   if (signal.aborted) return;
   const take = (/** @type {string} */ tenant) => {
-    choose('tenant', tenant);
+    chooseTenant(tenant);
     run();
   };
   if (tenants.length === 0) {
@@ -37,11 +89,10 @@ export async function askForTenant(run, signal) {
       const line = el('code', null, remedy);
       parts.notice.append(el('p', null, text, ' To work without tenants, add the line ', line, ' to that file.'));
     }
-  } else if (tenants.length === 1 && settings.tenant) {
-    // The stored tenant belongs to another user.
-    take('');
   } else {
     const offers = tenants.map((tenant) => el('button', { onclick: () => take(tenant) }, tenant));
     notify(el('div', { class: 'inquiry', role: 'group', 'aria-label': 'Tenants' }, 'Select a tenant:', ...offers));
   }
+  const refusal = hasCode(error, 'tenant_denied') ? `You have no access to ${settings.tenant}.` : error.message;
+  if (!hasCode(error, 'tenant_required')) parts.notice.prepend(el('p', null, el('b', null, refusal)));
 }

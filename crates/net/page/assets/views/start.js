@@ -2,6 +2,7 @@
 // On an empty server it offers the example and
 // commands that push a first line, and refreshes as soon as one arrives.
 
+import { alertsOverview } from '../alerts/overview.js';
 import { rulesLink } from '../alerts/rules.js';
 import { savedSearches } from '../alerts/saved.js';
 import { ask, labelNames, pushExample, within } from '../api/api.js';
@@ -14,7 +15,7 @@ import { settings } from '../shell/settings.js';
 import { now } from '../time/now.js';
 import { writeTime } from '../time/time.js';
 import { address, command, lokiNotices, shellWord, skaldctl } from './notices.js';
-import { failingServices, firingAlerts } from './trouble.js';
+import { failingServices } from './trouble.js';
 import { usageLink } from './usage.js';
 
 /** Interval for polling an empty server. */
@@ -39,7 +40,7 @@ export async function start(root, span, actions, signal) {
   const [labels, findings] = await Promise.all([labelNames(span, undefined, signal), lokiNotices(signal)]);
   const names = labels.filter((name) => !name.startsWith('__'));
   const saved = savedSearches(actions.range, actions.go, signal);
-  const alerts = firingAlerts(signal);
+  const alerts = alertsOverview(signal);
   if (!names.length) return nothing(root, span, [alerts, saved, ...findings], actions, signal);
   const failing = names.includes('service_name') && failingServices(span, actions.run, signal);
   const order = ['service_name', 'app', 'namespace', 'job', 'host', 'env', 'container', 'level'];

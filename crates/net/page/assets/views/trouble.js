@@ -1,42 +1,18 @@
-// What is wrong now, for the start page: firing alerts, and the services with the most errors.
+// What is wrong now, for the start page: the services with the most errors.
 
-import { LINK } from '../alerts/rules.js';
 import { ask, nanos } from '../api/api.js';
 import { count } from '../charts/numbers.js';
 import { BARS, sparkline } from '../charts/trend.js';
 import { quote } from '../query/logql.js';
 import { el, show, table } from '../shell/dom.js';
-import { duration, writeTime } from '../time/time.js';
+import { duration } from '../time/time.js';
 
 /** @typedef {import('../time/time.js').Span} Span */
 
 const MINUTE_MS = 60e3;
-const ALERTS_MAX = 5;
 const SERVICES_MAX = 8;
 
 const ERRORS = '| detected_level=~"error|critical|fatal"';
-
-/** Returns the list, whose content follows. It stays empty without a ruler, or without the permission to read rules. @param {AbortSignal} signal */
-export function firingAlerts(signal) {
-  const root = el('div', { id: 'firing' });
-  const fill = async () => {
-    /** @type {import('../alerts/rules.js').Alert[]} */
-    const alerts = (await ask('prometheus/api/v1/alerts', {}, signal)).data.alerts;
-    const firing = alerts.filter(({ state }) => state === 'firing');
-    firing.sort((a, b) => Date.parse(b.activeAt) - Date.parse(a.activeAt));
-    const items = firing.slice(0, ALERTS_MAX).map(({ labels: { alertname, ...labels }, annotations, activeAt }) => {
-      const href = annotations[LINK]?.startsWith('query=') ? `?${annotations[LINK]}` : '?view=rules';
-      const text = [annotations.summary, Object.values(labels).join(', ')].filter(Boolean).join(' · ');
-      const since = writeTime(Math.floor(Date.parse(activeAt) / MINUTE_MS) * MINUTE_MS);
-      return el('li', null, el('a', { href }, alertname), ' ', text, el('small', null, `since ${since}`));
-    });
-    const more = firing.length - items.length;
-    const rest = more > 0 && el('p', null, el('a', { href: '?view=rules' }, `and ${count(more)} more`));
-    if (items.length) show(root, el('h2', null, 'Firing alerts'), el('ul', null, ...items), rest);
-  };
-  fill().catch((error) => error.status >= 500 && show(root, failure('Alerts', error)));
-  return root;
-}
 
 /** Returns the table, whose content follows. @param {Span} span @param {(query: string) => void} run @param {AbortSignal} signal */
 export function failingServices(span, run, signal) {

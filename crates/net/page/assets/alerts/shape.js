@@ -1,0 +1,110 @@
+// The outer shape of a metric query: its operations, its windows, and whether it counts lines.
+
+import { tokens } from '../query/logql.js';
+
+/** Binary operators, the loosest first. */
+const LEVELS = [['or'], ['and', 'unless'], ['>', '<', '>=', '<=', '==', '!='], ['+', '-'], ['*', '/', '%'], ['^']];
+
+const COUNTS = ['count_over_time', 'bytes_over_time', 'rate', 'bytes_rate'];
+const AGGREGATIONS = ['sum', 'min', 'max', 'avg'];
+
+/** @type {Record<string, number>} */
+const UNITS_MS = { ms: 1, s: 1e3, m: 60e3, h: 3600e3, d: 86400e3, w: 604800e3, y: 365 * 86400e3 };
+
+/** Returns the tokens in lower case and without comments, each with the number of brackets around it. @param {string} text */
+function nested(text) {
+  let depth = 0;
+  const code = tokens(text).filter(({ kind }) => kind !== 'comment');
+  return code.map((token) => {
+    if (')]}'.includes(token.text)) depth -= 1;
+    return { ...token, text: token.text.toLowerCase(), depth: '([{'.includes(token.text) ? depth++ : depth };
+  });
+}
+
+/** Returns `text` without the parentheses and comments around it. @param {string} text @returns {string} */
+export function bare(text) {
+  const all = nested(text);
+  const [first, last] = [all[0], all[all.length - 1]];
+  if (!first) return '';
+  const isWrapped = first.text === '(' && last.text === ')' && all.filter(({ depth }) => depth === 0).length === 2;
+  return isWrapped ? bare(text.slice(first.end, last.start)) : text.slice(first.start, last.end);
+}
+
+/** Returns the value of a number, or NaN for any other expression. @param {string} text */
+export function numberIn(text) {
+  return Number(bare(text).replace(/\s/g, '') || NaN);
+}
+
+/** Returns the binary operation that is applied last, if any. @param {string} query */
+export function operation(query) {
+  const text = bare(query);
+  // Other signs belong to a number.
+  const operators = nested(text).filter(
+    ({ depth }, at, all) => depth === 0 && /^(\)|\d[\d.]*(e\d+)?)$/i.test(all[at - 1]?.text ?? ''),
+  );
+  const found = LEVELS.map((names) => operators.findLast((token) => names.includes(token.text))).find(Boolean);
+  return found && { left: bare(text.slice(0, found.start)), name: found.text, right: bare(text.slice(found.end)) };
+}
+
+/** Returns the operation if `query` ends in a comparison with a number. @param {string} query */
+export function comparison(query) {
+  const found = operation(query);
+  if (!found || !LEVELS[2].includes(found.name) || /^bool\b/i.test(found.right)) return undefined;
+  return [found.left, found.right].some((side) => !Number.isNaN(numberIn(side))) ? found : undefined;
+}
+
+/** Takes a call such as `sum by (pod) (…)` apart. @param {string} query */
+export function call(query) {
+  const text = bare(query);
+  const outer = nested(text).filter(({ depth }) => depth === 0);
+  const form = outer.map((token) => token.text).join(' ');
+  if (!/^\w+( (by|without) \( \))? \( \)( (by|without) \( \))?$/.test(form)) return undefined;
+  const inside = (/** @type {number} */ at) => text.slice(outer[at].end, outer[at + 1].start).trim();
+  const grouping = outer.findIndex((token) => token.text === 'by' || token.text === 'without');
+  const isByNothing = outer[grouping]?.text === 'by' && !inside(grouping + 1);
+  return { name: outer[0].text, argument: inside(grouping === 1 ? 4 : 1), isByNothing, hasGrouping: grouping > 0 };
+}
+
+/**
+ * Returns whether `query` counts lines or bytes, and if so, whether it has one series without labels. Ratios do not count.
+ *
+ * @param {string} query @returns {'single' | 'grouped' | undefined}
+ */
+export function countIn(query) {
+  const found = operation(query);
+  if (found) {
+    const { left, name, right } = found;
+    const counts = [left, right].filter((side) => Number.isNaN(numberIn(side))).map(countIn);
+    const isScaled = (name === '*' && counts.length === 1) || (name === '/' && !Number.isNaN(numberIn(right)));
+    if (!(name === '+' || name === '-' || isScaled) || !counts.every(Boolean)) return undefined;
+    return counts.includes('grouped') ? 'grouped' : counts[0];
+  }
+  const { name = '', argument = '', isByNothing = false, hasGrouping = false } = call(query) ?? {};
+  if (COUNTS.includes(name)) return 'grouped';
+  if (name === 'approx_count_distinct') return isByNothing ? 'single' : 'grouped';
+  if (name !== 'count' && !(AGGREGATIONS.includes(name) && countIn(argument))) return undefined;
+  return isByNothing || !hasGrouping ? 'single' : 'grouped';
+}
+
+/** Returns each `[…]` of a query. `ms` is NaN for a variable. @param {string} query */
+export function windowsIn(query) {
+  return nested(query).flatMap(({ text, start }) => {
+    if (text !== '[') return [];
+    const end = query.indexOf(']', start) + 1 || query.length;
+    return [{ start, end, ms: lengthOf(query.slice(start + 1, end - 1)) }];
+  });
+}
+
+/** Replaces each `[…]`. @param {string} query @param {(window: string) => string} replace */
+export function withWindows(query, replace) {
+  return windowsIn(query).reduceRight(
+    (text, { start, end }) => text.slice(0, start) + replace(text.slice(start, end)) + text.slice(end),
+    query,
+  );
+}
+
+/** Returns the milliseconds of a duration such as `1h30m`, or NaN. @param {string} text */
+export function lengthOf(text) {
+  if (!/^(\d+(ms|[smhdwy]))+$/.test(text.trim())) return NaN;
+  return [...text.matchAll(/(\d+)(ms|\w)/g)].reduce((sum, [, n, unit]) => sum + Number(n) * UNITS_MS[unit], 0);
+}
