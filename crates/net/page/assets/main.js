@@ -4,7 +4,6 @@
 // `metric`, `usage`, `rules` and `start` show results. `frame` has the fixed elements. `editor`, `filters`, `sidebar` and
 // `details` edit the query with the help of `refine`, `words` and `logql`. `saved` and `alert` keep a search.
 
-import { rules } from './alerts/rules.js';
 import { saveForm } from './alerts/saved.js';
 import { ApiError, nanos } from './api/api.js';
 import { POINTS_MAX, query, sent } from './api/query.js';
@@ -213,7 +212,7 @@ async function run(isRefresh = false) {
 async function present(text, signal, shown, found) {
   contrast.hide();
   parts.became.hidden ||= !isPlain(text) || state.view === 'rules';
-  if (state.view === 'rules') return rules(parts.rules, () => run(), signal);
+  if (state.view === 'rules') return (await import('./alerts/rules.js')).rules(parts.rules, () => run(), signal);
   if (state.view === 'usage') return usage(parts.usage, state, span, go, signal);
   if (!text) return start(parts.start, span, { range: state, run: ask, go, again: run, shown }, signal);
   logql = isPlain(text) ? await translate(text, signal) : text;

@@ -15,6 +15,7 @@ files![
     "alerts/condition.js",
     "alerts/overview.js",
     "alerts/preview.js",
+    "alerts/ruler.js",
     "alerts/rules.js",
     "alerts/saved.js",
     "alerts/shape.js",

@@ -102,7 +102,14 @@ impl Files {
 /// Fills in the page's base URL and version, and adds a preload link for each module of the first view. The browser then loads them in
 /// parallel instead of discovering imports one by one.
 fn home(text: &str, root: &str, version: &str) -> String {
-    let others = ["theme.js", "alerts/alert.js", "alerts/condition.js", "alerts/preview.js", "alerts/shape.js"];
+    let others = [
+        "theme.js",
+        "alerts/alert.js",
+        "alerts/condition.js",
+        "alerts/preview.js",
+        "alerts/rules.js",
+        "alerts/shape.js",
+    ];
     let modules = ALL.iter().filter(|(name, _)| name.ends_with(".js") && !others.contains(name));
     let preloads: String =
         modules.map(|(name, _)| format!("<link rel=\"modulepreload\" href=\"assets/{version}/{name}\">\n")).collect();

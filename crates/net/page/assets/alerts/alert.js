@@ -7,12 +7,12 @@ import { modal } from '../shell/popup.js';
 import { duration } from '../time/time.js';
 import { groupOf, LINES, measured, narrowed, needsOneSeries, valuesFor, valuesOf } from './condition.js';
 import { Preview } from './preview.js';
-import { deleteAlert, NO_RECEIVER, SEARCHES, storedAlerts } from './rules.js';
+import { deleteAlert, NO_RECEIVER, SEARCHES, storedAlerts } from './ruler.js';
 import { namingForm, report } from './saved.js';
 import { countIn, lengthOf, windowsIn, withWindows } from './shape.js';
 
 /** @typedef {import('./condition.js').Values} Values */
-/** @typedef {import('./rules.js').StoredGroup} StoredGroup */
+/** @typedef {import('./ruler.js').StoredGroup} StoredGroup */
 
 const WINDOWS_MS = [1, 5, 15, 60, 360, 1440].map((minutes) => minutes * 60e3);
 const LINE_KINDS = { more: 'more lines than', none: 'no lines' };
@@ -191,7 +191,7 @@ async function sendTest() {
   const body = await (await change('POST', ['alerts', 'test'])).text();
   // A ruler of 1.2.0 does not wait.
   if (!body) return 'Queued as the alert SkaldTestMessage. If it does not arrive, the server’s log says why.';
-  /** @type {import('./rules.js').Delivery[]} */
+  /** @type {import('./ruler.js').Delivery[]} */
   const deliveries = JSON.parse(body).deliveries;
   const text = deliveries.map(({ receiver, result }) => `${receiver}: ${result}`).join('; ');
   if (deliveries.some(({ accepted }) => !accepted)) throw new Error(`Not delivered to all. ${text}.`);

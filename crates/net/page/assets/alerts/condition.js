@@ -4,8 +4,19 @@ import { ask } from '../api/api.js';
 import { counting } from '../api/counts.js';
 import { findsLines, groupedBy, quote, withVariables } from '../query/logql.js';
 import { duration } from '../time/time.js';
-import { LINK } from './rules.js';
-import { bare, call, comparison, countIn, lengthOf, numberIn, operation, windowsIn, withWindows } from './shape.js';
+import { LINK } from './ruler.js';
+import {
+  bare,
+  call,
+  comparison,
+  countIn,
+  lengthOf,
+  numberIn,
+  oneLine,
+  operation,
+  windowsIn,
+  withWindows,
+} from './shape.js';
 
 /**
  * @typedef {object} Values
@@ -16,7 +27,7 @@ import { bare, call, comparison, countIn, lengthOf, numberIn, operation, windows
  * @property {boolean} hasLines whether an alert of the kind `more` carries its latest lines
  * @property {string[]} [nested] further comparisons that were found within the query, and are left out
  */
-/** @typedef {import('./rules.js').StoredGroup} StoredGroup */
+/** @typedef {import('./ruler.js').StoredGroup} StoredGroup */
 
 const WINDOW_MS = 300e3;
 const SECOND_MS = 1000;
@@ -36,7 +47,9 @@ export function valuesFor(query) {
 export function valuesOf({ name, rules }) {
   if (rules.length !== 1 || rules[0].alert !== name) return undefined;
   const { expr, annotations: { summary, lines } = {} } = rules[0];
-  const values = [asLines(expr), asMetric(expr)].find((values) => values && summaryOf(values) === summary);
+  const values = [asLines(oneLine(expr)), asMetric(oneLine(expr))].find(
+    (values) => values && summaryOf(values) === summary,
+  );
   const hasOwnLines = lines !== undefined && (lines !== LINES_TEMPLATE || values?.kind !== 'more');
   return values && !hasOwnLines ? { ...values, hasLines: values.kind !== 'more' || lines !== undefined } : undefined;
 }
@@ -47,7 +60,7 @@ function asLines(expr) {
   const threshold = numberIn(right);
   const isSilence = name === '==' && threshold === 0 && withoutZero(left) !== left;
   const sum = call(isSilence ? withoutZero(left) : left);
-  const count = sum?.name === 'sum' && sum.isByNothing ? call(sum.argument) : undefined;
+  const count = sum?.name === 'sum' && (sum.isByNothing || !sum.hasGrouping) ? call(sum.argument) : undefined;
   if (count?.name !== 'count_over_time' || !(isSilence || (name === '>' && threshold >= 0))) return undefined;
   const [window] = windowsIn(count.argument);
   if (window?.end !== count.argument.length) return undefined;

@@ -4,7 +4,7 @@ import { ask } from '../api/api.js';
 import { count } from '../charts/numbers.js';
 import { el, show } from '../shell/dom.js';
 import { writeTime } from '../time/time.js';
-import { deliveryProblems, failure, LINK, receiverProblems } from './rules.js';
+import { deliveryProblems, failure, LINK, receiverProblems } from './ruler.js';
 
 const MINUTE_MS = 60e3;
 const LISTED_MAX = 5;
@@ -14,7 +14,7 @@ const RULES = '?view=rules';
 export function alertsOverview(signal) {
   const root = el('div', { id: 'firing' });
   const fill = async () => {
-    /** @type {import('./rules.js').Listing} */
+    /** @type {import('./ruler.js').Listing} */
     const { groups, deliveries = [] } = (await ask('prometheus/api/v1/rules', {}, signal)).data;
     const rules = groups.flatMap((group) => group.rules);
     const ofDelivery = [...(await receiverProblems(groups, signal)), ...deliveries.flatMap(deliveryProblems)];
@@ -35,7 +35,7 @@ export function alertsOverview(signal) {
   return root;
 }
 
-/** @param {import('./rules.js').Alert} alert */
+/** @param {import('./ruler.js').Alert} alert */
 function item({ labels: { alertname, ...labels }, annotations, activeAt }) {
   const href = annotations[LINK]?.startsWith('query=') ? `?${annotations[LINK]}` : RULES;
   const text = [annotations.summary, Object.values(labels).join(', ')].filter(Boolean).join(' · ');

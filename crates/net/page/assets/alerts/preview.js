@@ -90,7 +90,7 @@ export class Preview {
       const height = isLow && firing.has(time) ? 1 : heights[x] / most;
       // A single step is narrower than a pixel.
       const width = firing.has(time) ? times.length / 300 : 1;
-      const place = { x: x + 1 - width, y: 1 - height, width, height };
+      const place = { x: Math.max(0, x + 1 - width), y: 1 - height, width, height };
       return height > 0 && svg('rect', { class: firing.has(time) ? 'error' : 'info', ...place });
     });
     const length = past.length * step > DAY_MS - step ? 'day' : duration(past.length * step);

@@ -1,32 +1,31 @@
 // The tenant's rules with their alerts, the most urgent first.
 
-import { ApiError, ask, change, hasCode } from '../api/api.js';
+import { ApiError, ask } from '../api/api.js';
 import { count, several, short } from '../charts/numbers.js';
 import { quote } from '../query/logql.js';
 import { deleter, el, show, table } from '../shell/dom.js';
 import { reveal } from '../shell/frame.js';
 import { isAboutTenant, mayChangeRules } from '../shell/tenants.js';
-import { duration, writeTime } from '../time/time.js';
+import { duration } from '../time/time.js';
 import { skaldctl } from '../views/notices.js';
+import { editAlert } from './alert.js';
+import { valuesOf } from './condition.js';
+import {
+  deleteAlert,
+  deliveryProblems,
+  LINK,
+  lastDelivery,
+  REFUSALS,
+  receiverProblems,
+  SEARCHES,
+  storedAlerts,
+  toSecond,
+} from './ruler.js';
 
-/** @typedef {Record<string, string>} Pairs */
-/** @typedef {{ labels: Pairs, annotations: Pairs, state: string, activeAt: string, value: string }} Alert */
-/**
- * @typedef {object} Rule
- * @property {string} name
- * @property {string} query
- * @property {string} [state] missing in a recording rule
- * @property {number} [duration]
- * @property {Alert[]} [alerts]
- * @property {string} health
- * @property {string} lastError
- * @property {string} lastEvaluation
- */
-/** @typedef {{ name: string, file: string, interval: number, rules: Rule[] }} Group */
-/** @typedef {{ alert: string, messages: number, time: string }} GivenUp */
-/** @typedef {{ receiver: string, accepted: boolean, result: string, time: string, waiting?: number, given_up?: GivenUp[] }} Delivery */
-/** @typedef {{ groups: Group[], deliveries?: Delivery[] }} Listing */
-/** @typedef {{ name: string, interval?: string, rules: { alert?: string, expr: string, for?: string, annotations?: Pairs }[] }} StoredGroup */
+/** @typedef {import('./ruler.js').Alert} Alert */
+/** @typedef {import('./ruler.js').Group} Group */
+/** @typedef {import('./ruler.js').Listing} Listing */
+/** @typedef {import('./ruler.js').Rule} Rule */
 
 /** Alerts that are listed for one rule. A storm can have thousands. */
 const ALERTS_MAX = 50;
@@ -34,75 +33,9 @@ const ALERTS_MAX = 50;
 /** States of a rule, the most urgent first. */
 const STATES = ['firing', 'failing', 'pending', 'unknown', 'inactive', 'recording'];
 
-/** Reasons for the statuses that a retry does not change. @type {Record<number, string>} */
-export const REFUSALS = {
-  400: 'Rules and saved searches belong to one tenant. Choose a single tenant in the menu.',
-  403: 'Listing rules needs the permission read_rules.',
-  404: 'No ruler answers at this address. Open the page through the gateway, and check ruler.enable_api.',
-};
-
-/** The namespace of the alerts that were made from searches. Each has a group of its own. */
-export const SEARCHES = 'searches';
-
-/** The annotation by which a rule asks for a link to its lines. In its alerts, it has the parameters of that link. */
-export const LINK = '__link__';
-
-export const NO_RECEIVER =
-  'Alerts reach nobody, until the server has ruler.webhook_url or ruler.alertmanager_url. They are only listed here.';
-
-/** Returns the groups in `SEARCHES` as they are stored. A ruler may still run an earlier version. @returns {Promise<StoredGroup[]>} */
-export async function storedAlerts() {
-  try {
-    return (await ask(`loki/api/v1/rules/${SEARCHES}`, { format: 'json' }))[SEARCHES];
-  } catch (error) {
-    if (hasCode(error, 'no_rule_groups')) return [];
-    throw error instanceof SyntaxError ? new Error('The ruler is being upgraded. Try again afterwards.') : error;
-  }
-}
-
-/** A path cannot have the names `.` and `..`. @param {string} group */
-export function deleteAlert(group) {
-  return change('DELETE', ['rules', SEARCHES, group.replace(/^\.\.?$/, '(dots)')], undefined, { group });
-}
-
-/** Says that a list could not be loaded, unless the server or the user has none. @param {string} subject @param {ApiError} error */
-export function failure(subject, error) {
-  return (
-    !(error.status in REFUSALS) && el('p', { class: 'problem' }, `${subject} could not be loaded: ${error.message}`)
-  );
-}
-
-/** Says if alerting rules have no receiver. @param {Group[]} groups @param {AbortSignal} signal */
-export async function receiverProblems(groups, signal) {
-  if (!groups.some((group) => group.rules.some(({ state }) => state))) return [];
-  return (await ask('loki/api/v1/alerts/test', {}, signal)).has_receivers ? [] : [NO_RECEIVER];
-}
-
-/** Describes the messages that a receiver has not got. @param {Delivery} delivery */
-export function deliveryProblems(delivery) {
-  const { receiver, accepted, waiting = 0, given_up: givenUp = [] } = delivery;
-  const lost = givenUp.map(
-    (it) => `${several(it.messages, 'message')} of ${it.alert}, last at ${toSecond(Date.parse(it.time))}`,
-  );
-  const late = waiting ? ` ${several(waiting, 'message')} will be sent once it is back.` : '';
-  return [
-    ...(!accepted || late ? [lastDelivery(delivery) + late] : []),
-    ...(lost.length ? [`Given up for the ${receiver}: ${lost.join('; ')}.`] : []),
-  ];
-}
-
-/** @param {Delivery} delivery */
-function lastDelivery({ receiver, result, time }) {
-  return `Last delivery to ${receiver}, at ${toSecond(Date.parse(time))}: ${result}.`;
-}
-
-/** Returns a link to this view. */
-export function rulesLink() {
-  return el('a', { href: '?view=rules' }, 'Rules and alerts');
-}
-
 /** @param {HTMLElement} root @param {() => void} again @param {AbortSignal} signal */
 export async function rules(root, again, signal) {
+  if (signal.aborted) return;
   show(root);
   reveal('rules');
   const title = el('h2', null, 'Rules and alerts');
@@ -147,13 +80,8 @@ export async function rules(root, again, signal) {
  */
 async function tools(groups, again) {
   if (!groups.some(({ file }) => file === SEARCHES) || !(await mayChangeRules())) return () => [];
-  // These modules are loaded on their first use, which keeps the first view light.
-  const [{ editAlert }, { valuesOf }, stored] = await Promise.all([
-    import('./alert.js'),
-    import('./condition.js'),
-    // The list is of use without the store.
-    storedAlerts().catch(() => []),
-  ]);
+  // The list is of use without the store.
+  const stored = await storedAlerts().catch(() => []);
   return ({ file, name, rules }) => {
     if (file !== SEARCHES || rules.length !== 1) return [];
     const group = stored.find((group) => group.name === name);
@@ -217,9 +145,4 @@ function row({ labels, annotations, state, activeAt, value }) {
     place?.startsWith('query=') && el('p', null, el('a', { href: `?${place}` }, 'Show the lines')),
   );
   return [description, state, toSecond(Date.parse(activeAt)), value.endsWith('Inf') ? value : short(Number(value))];
-}
-
-/** @param {number} ms */
-function toSecond(ms) {
-  return writeTime(Math.floor(ms / 1000) * 1000);
 }

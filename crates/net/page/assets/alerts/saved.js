@@ -8,7 +8,7 @@ import { toWords } from '../query/words.js';
 import { checkbox, deleter, el, ignoreRepeats, show, table } from '../shell/dom.js';
 import { mayChangeRules } from '../shell/tenants.js';
 import { describe, resolve } from '../time/time.js';
-import { failure, REFUSALS } from './rules.js';
+import { failure, REFUSALS } from './ruler.js';
 
 /** @typedef {import('../time/time.js').Range} Range */
 
@@ -38,7 +38,7 @@ export function namingForm({ names, save, done, name: initial, isOwn }, ...field
   const status = el('p', { role: 'status' });
   /** The name that is replaced without a further question. */
   let own = isOwn ? initial : undefined;
-  let isBusy = false;
+  let [isBusy, isEdited] = [false, false];
   const check = async () => {
     if (!(await mayChangeRules())) throw new Error('Saving needs the permission rules.');
   };
@@ -46,22 +46,23 @@ export function namingForm({ names, save, done, name: initial, isOwn }, ...field
     const [name, isConfirmed] = [input.value.trim(), button.textContent === 'Replace'];
     await check();
     if (!isConfirmed && name !== own && (await names()).includes(name)) {
-      if (name === input.value.trim()) show(button, 'Replace');
+      if (!isEdited) show(button, 'Replace');
       return 'This name is taken.';
     }
     await save(name);
     own = name;
     show(button, 'Save');
-    return done;
+    return isEdited ? '' : done;
   };
   const onsubmit = async (/** @type {Event} */ event) => {
     event.preventDefault();
     if (isBusy) return;
-    isBusy = true;
+    [isBusy, isEdited] = [true, false];
     await report(status, store());
     isBusy = false;
   };
   const oninput = () => {
+    isEdited = true;
     show(button, 'Save');
     show(status);
   };

@@ -30,6 +30,15 @@ export function bare(text) {
   return isWrapped ? bare(text.slice(first.end, last.start)) : text.slice(first.start, last.end);
 }
 
+/** Undoes the layout of `format_query`. @param {string} query */
+export function oneLine(query) {
+  const parts = nested(query).map(({ text, start, end }, at, all) => {
+    const isTight = at === 0 || start === all[at - 1].end || all[at - 1].text === '(' || text === ')';
+    return (isTight ? '' : ' ') + query.slice(start, end);
+  });
+  return parts.join('');
+}
+
 /** Returns the value of a number, or NaN for any other expression. @param {string} text */
 export function numberIn(text) {
   return Number(bare(text).replace(/\s/g, '') || NaN);

@@ -1,6 +1,6 @@
 // The menu with browser settings, links to other pages and keyboard shortcuts.
 
-import { rulesLink } from '../alerts/rules.js';
+import { rulesLink } from '../alerts/ruler.js';
 import { usageLink } from '../views/usage.js';
 import { el } from './dom.js';
 import { popup } from './popup.js';

@@ -3,7 +3,7 @@
 // commands that push a first line, and refreshes as soon as one arrives.
 
 import { alertsOverview } from '../alerts/overview.js';
-import { rulesLink } from '../alerts/rules.js';
+import { rulesLink } from '../alerts/ruler.js';
 import { savedSearches } from '../alerts/saved.js';
 import { ask, labelNames, pushExample, within } from '../api/api.js';
 import { bytes, several } from '../charts/numbers.js';
