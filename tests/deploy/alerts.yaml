@@ -1,4 +1,4 @@
-# Input of `promtool test rules`. In each test, one cluster falls behind and the other catches up now and then.
+# Input of `promtool test rules`. Each namespace is a cluster. In the tests of compactors, one falls behind and the other catches up.
 rule_files: [../../deploy/helm/skald/files/rules.yaml]
 evaluation_interval: 5m
 tests:
@@ -79,3 +79,51 @@ tests:
       - expr: *firing
         eval_time: 15m
         exp_samples: [{labels: '{alertname="SkaldAlertsNotSent", namespace="behind"}', value: 1}]
+  # One push a second is refused on each route. A scanner, a few bad lines among many and failed queries are normal.
+  - interval: 1m
+    input_series:
+      - {series: 'loki_request_duration_seconds_count{namespace="token", route="loki_api_v1_push", status_code="401"}', values: 0+60x30}
+      - {series: 'loki_request_duration_seconds_count{namespace="legacy", route="api_prom_push", status_code="400"}', values: 0+60x30}
+      - {series: 'loki_request_duration_seconds_count{namespace="otlp", route="otlp_v1_logs", status_code="403"}', values: 0+60x30}
+      - {series: 'loki_request_duration_seconds_count{namespace="grpc", route="/opentelemetry.proto.collector.logs.v1.LogsService/Export", status_code="Unauthenticated"}', values: 0+60x30}
+      - {series: 'loki_request_duration_seconds_count{namespace="grpc-over-http", route="opentelemetry_proto_collector_logs_v1_LogsService_Export", status_code="401"}', values: 0+60x30}
+      - {series: 'loki_request_duration_seconds_count{namespace="bulk", route="elasticsearch_index__bulk", status_code="413"}', values: 0+60x30}
+      - {series: 'loki_request_duration_seconds_count{namespace="lines", route="insert_jsonline", status_code="429"}', values: 0+60x30}
+      - {series: 'loki_request_duration_seconds_count{namespace="journal", route="insert_journald_upload", status_code="401"}', values: 0+60x30}
+      - {series: 'loki_request_duration_seconds_count{namespace="otlp", route="loki_api_v1_push", status_code="204"}', values: 0+60000x30}
+      - {series: 'loki_request_duration_seconds_count{namespace="token", route="loki_api_v1_push", status_code="204"}', values: 0+300x30}
+      - {series: 'loki_request_duration_seconds_count{namespace="scanner", route="insert_jsonline", status_code="401"}', values: 0+1x30}
+      - {series: 'loki_request_duration_seconds_count{namespace="few", route="loki_api_v1_push", status_code="400"}', values: 0+60x30}
+      - {series: 'loki_request_duration_seconds_count{namespace="few", route="loki_api_v1_push", status_code="204"}', values: 0+6000x30}
+      - {series: 'loki_request_duration_seconds_count{namespace="queries", route="loki_api_v1_query_range", status_code="400"}', values: 0+60x30}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 15m}
+      - expr: *firing
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="SkaldPushesRefused", namespace="token"}', value: 1}
+          - {labels: '{alertname="SkaldPushesRefused", namespace="legacy"}', value: 1}
+          - {labels: '{alertname="SkaldPushesRefused", namespace="otlp"}', value: 1}
+          - {labels: '{alertname="SkaldPushesRefused", namespace="grpc"}', value: 1}
+          - {labels: '{alertname="SkaldPushesRefused", namespace="grpc-over-http"}', value: 1}
+          - {labels: '{alertname="SkaldPushesRefused", namespace="bulk"}', value: 1}
+          - {labels: '{alertname="SkaldPushesRefused", namespace="lines"}', value: 1}
+          - {labels: '{alertname="SkaldPushesRefused", namespace="journal"}', value: 1}
+  # Two tenants stop after 25 hours, and the distributor of one restarts. The others go on, are new, or pause every day.
+  - interval: 5m
+    input_series:
+      - {series: 'loki_distributor_lines_received_total{namespace="stopped", tenant="t"}', values: 0+9x300 2700x180}
+      - {series: 'loki_distributor_lines_received_total{namespace="restarted", tenant="t"}', values: 0+9x300 stale}
+      - {series: 'loki_distributor_lines_received_total{namespace="steady", tenant="t"}', values: 0+9x480}
+      - {series: 'loki_distributor_lines_received_total{namespace="new", tenant="t"}', values: _x200 0+9x100 900x180}
+      - {series: 'loki_distributor_lines_received_total{namespace="nightly", tenant="t"}', values: 0+9x12 108x275 108+9x12 216x180}
+      - {series: 'loki_distributor_lines_received_total{namespace="daytime", tenant="t"}', values: 0+9x240 2160x47 2160+9x100 3060x90}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 25h20m}
+      - expr: *firing
+        eval_time: 25h40m
+        exp_samples: &silent
+          - {labels: '{alertname="SkaldTenantSilent", namespace="stopped"}', value: 1}
+          - {labels: '{alertname="SkaldTenantSilent", namespace="restarted"}', value: 1}
+      - {expr: *firing, eval_time: 36h, exp_samples: *silent}
+      - {expr: *firing, eval_time: 38h}

@@ -10,6 +10,7 @@ mod hidden;
 mod metadata;
 mod processes;
 mod query_text;
+mod refusals;
 mod rights;
 mod sharing;
 mod sources;

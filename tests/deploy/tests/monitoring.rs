@@ -24,6 +24,8 @@ pub(crate) struct Rules {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Group {
     name: String,
+    #[serde(default)]
+    interval: String,
     pub(crate) rules: Vec<Rule>,
 }
 
@@ -138,6 +140,7 @@ fn expressions_are_closed_and_name_metrics() -> Result<()> {
 fn alerts_say_what_to_do() -> Result<()> {
     let mut seen = BTreeSet::new();
     for group in rules()?.groups {
+        ensure!(group.interval.is_empty() || is_duration(&group.interval), "{}: {}", group.name, group.interval);
         for rule in group.rules {
             let alert = &rule.alert;
             let is_new = seen.insert((alert.clone(), rule.labels.get("severity").cloned()));
@@ -181,7 +184,7 @@ fn every_alert_links_to_a_runbook_and_every_runbook_has_an_alert() -> Result<()>
 }
 
 #[test]
-fn alerts_fire_when_compactors_fall_behind() -> Result<()> {
+fn alerts_fire_only_when_they_should() -> Result<()> {
     let mut promtool = Command::new("promtool");
     promtool.args(["test", "rules", "tests/deploy/alerts.yaml"]).current_dir(root());
     output(promtool).map(drop)

@@ -13,6 +13,7 @@ mod looking;
 mod notices;
 mod numbers;
 mod other_sites;
+mod refusals;
 mod returning;
 mod rules;
 mod searching;

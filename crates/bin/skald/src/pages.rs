@@ -5,6 +5,7 @@ mod example;
 mod figures;
 mod gossip;
 mod overview;
+mod refusals;
 mod tenants;
 
 use std::sync::Arc;

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use skald_outliers::WatchedUsage;
 use skald_ring::{Health, INDEX_GATEWAY_RING, Instance};
 use skald_runtime::{Clock, blocking, restarting};
-use skald_usage::Meter;
+use skald_usage::{Kind, Meter};
 use skald_wire::{
     api::{UsageApi, UsageGateways},
     pb,
@@ -59,13 +59,19 @@ pub(crate) fn client(shared: &Shared, gateway: &Instance) -> Arc<dyn UsageApi> {
 pub(crate) fn report(process: &Process, meter: Arc<Meter>) {
     let shutdown = CancellationToken::new();
     let clock = process.shared.clock.clone();
+    let (step, lost) = match meter.kind() {
+        Kind::Usage => ("report usage", "the latest usage is lost, because no index gateway takes it"),
+        Kind::Refusals => {
+            ("report refusals", "the latest refusals are not recorded, because no index gateway takes them")
+        }
+    };
     let reporter = Reporter { meter, clock, gateways: gateways(Arc::clone(&process.shared)), pending: None };
     let state = (reporter, shutdown.clone());
     let task = tokio::spawn(restarting("usage reports", state, |(it, shutdown)| Box::pin(it.run(shutdown.clone()))));
-    process.lifecycle.add_drain_step("report usage", move || async move {
+    process.lifecycle.add_drain_step(step, move || async move {
         shutdown.cancel();
         if !matches!(timeout(LAST_SEND_TIMEOUT, task).await, Ok(Ok(true))) {
-            tracing::warn!("the latest usage is lost, because no index gateway takes it");
+            tracing::warn!("{lost}");
         }
     });
 }
@@ -107,7 +113,10 @@ impl Reporter {
         if self.pending.is_none() && self.meter.memory_bytes() > 0 {
             let meter = Arc::clone(&self.meter);
             let encoded = blocking(move || meter.take().encode()).await.ok();
-            self.pending = encoded.map(|encoded| pb::UsageBatch { id: rand::random(), table: encoded.into() });
+            self.pending = encoded.map(|encoded| match self.meter.kind() {
+                Kind::Usage => pb::UsageBatch { id: rand::random(), table: encoded.into(), ..Default::default() },
+                Kind::Refusals => pb::UsageBatch { id: rand::random(), refusals: encoded.into(), ..Default::default() },
+            });
             self.send_pending().await;
         }
     }

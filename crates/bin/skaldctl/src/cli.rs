@@ -31,7 +31,8 @@ pub(crate) use compare::CompareArgs;
 pub(crate) use copy::CopyArgs;
 pub(crate) use delete::{DeleteCommand, DeleteCreateArgs};
 pub(crate) use explore::{
-    ContrastArgs, DetectedFieldsArgs, FormatArgs, PatternsArgs, SeriesArgs, StatsArgs, UsageArgs, VolumeArgs,
+    ContrastArgs, DetectedFieldsArgs, FormatArgs, PatternsArgs, RefusalsArgs, SeriesArgs, StatsArgs, UsageArgs,
+    VolumeArgs,
 };
 pub(crate) use import::{ImportCommand, ImportLokiArgs};
 pub(crate) use push::{PushArgs, TryRulesArgs};
@@ -121,6 +122,8 @@ pub(crate) enum Command {
     Contrast(ContrastArgs),
     /// Show bytes received, stored and read, and the patterns with the most bytes
     Usage(UsageArgs),
+    /// Show the lines that were refused or dropped today and yesterday, and why
+    Refusals(RefusalsArgs),
     /// Format a query canonically
     #[command(alias = "fmt")]
     Format(FormatArgs),

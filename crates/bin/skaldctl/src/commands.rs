@@ -19,6 +19,7 @@ mod patterns;
 mod push;
 mod query;
 mod ready;
+mod refusals;
 mod retention;
 mod ring;
 mod rules;
@@ -81,6 +82,7 @@ async fn dispatch(cli: Cli, session: Session) -> anyhow::Result<()> {
         Command::Patterns(args) => patterns::run(&session, &args).await,
         Command::Contrast(args) => contrast::run(&session, &args).await,
         Command::Usage(args) => usage::run(&session, &args).await,
+        Command::Refusals(args) => refusals::run(&session, &args).await,
         Command::Format(args) => format::run(&session, &args).await,
         Command::Push(args) => push::run(&session, cli.global.server.org_id().as_deref(), &args).await,
         Command::Example { folder } => example::run(&folder),

@@ -9,13 +9,14 @@ const PREFIX_BYTES_MAX: usize = 128;
 
 /// Folders whose content a cluster lists, and may collect. A cluster with a shorter prefix, or none, would take the
 /// objects below a prefix with such a part for its own.
-const LISTED_FOLDERS: [&str; 14] = [
+const LISTED_FOLDERS: [&str; 15] = [
     "cat",
     "deletes",
     "heads",
     "import",
     "log",
     "losses",
+    "refusals",
     "ring",
     "rules",
     "rules-checkpoint",
@@ -81,6 +82,7 @@ mod tests {
             (keys::ROSTER_PREFIX, "has the part"),
             (keys::LOSSES_PREFIX, "has the part"),
             (keys::USAGE_PREFIX, "has the part"),
+            (keys::REFUSALS_PREFIX, "has the part"),
             (keys::DELETES_PREFIX, "has the part"),
             (keys::SUMMARIES_PREFIX, "has the part"),
             (&keys::roots_prefix(SHARD_ZERO), "has the part"),

@@ -25,11 +25,31 @@ pub fn with_service_name(builder: &mut LabelsBuilder, limits: &Limits) -> Labels
 ///
 /// Steps can read a derived `service_name`. Unless they set another it is left out, to be derived again.
 pub fn relabel(relabeling: &Relabeling, stream: &Labels, is_derived: bool) -> Option<BTreeMap<String, String>> {
-    let mut labels: BTreeMap<_, _> = stream.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    let mut labels = owned(stream);
     relabeling.apply(&mut labels).then_some(())?;
+    let labels = without_temporary(labels, stream, is_derived);
+    (!labels.is_empty()).then_some(labels)
+}
+
+/// Returns the labels that a stream which [`relabel`] drops would have got otherwise.
+pub fn relabel_dropped(relabeling: &Relabeling, stream: &Labels, is_derived: bool) -> BTreeMap<String, String> {
+    let mut labels = owned(stream);
+    relabeling.apply_without_drops(&mut labels);
+    without_temporary(labels, stream, is_derived)
+}
+
+fn owned(stream: &Labels) -> BTreeMap<String, String> {
+    stream.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+}
+
+fn without_temporary(
+    mut labels: BTreeMap<String, String>,
+    stream: &Labels,
+    is_derived: bool,
+) -> BTreeMap<String, String> {
     let derived = stream.get(SERVICE_NAME_LABEL).filter(|_| is_derived && labels.len() > 1);
     labels.retain(|name, value| {
         !name.starts_with(TEMPORARY_PREFIX) && (name != SERVICE_NAME_LABEL || derived != Some(value.as_str()))
     });
-    (!labels.is_empty()).then_some(labels)
+    labels
 }

@@ -32,7 +32,7 @@ pub use cardinality::Cardinality;
 pub use demotion::{Demotion, displaced_name};
 pub use inherit::{inherited_rule_warnings, with_inherited_rules};
 pub use json_text::json_field;
-pub use labels::{relabel, with_service_name};
+pub use labels::{relabel, relabel_dropped, with_service_name};
 pub use line_id::LineId;
 pub use replace::{GrowthError, Replacer, RowText, rule_warnings};
 pub use replay::{Replay, ReplayedRow};

@@ -75,6 +75,13 @@ impl Relabeling {
     pub fn apply(&self, labels: &mut BTreeMap<String, String>) -> bool {
         self.0.iter().all(|step| step.apply(labels)) && !labels.is_empty()
     }
+
+    /// Relabels `labels` as if no step dropped them.
+    pub fn apply_without_drops(&self, labels: &mut BTreeMap<String, String>) {
+        for step in &self.0 {
+            step.apply(labels);
+        }
+    }
 }
 
 impl TryFrom<Vec<Step>> for Relabeling {

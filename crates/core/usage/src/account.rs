@@ -1,32 +1,59 @@
 //! One tenant's counts of one day.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    sync::Arc,
+};
 
 use skald_model::{DEMOTED_VALUE, Labels};
 
-use crate::DAY_HOURS;
+use crate::{
+    DAY_HOURS,
+    refusal::{Refusal, Unit},
+};
 
-/// Bytes in each hour of a day.
+/// The count in each hour of a day.
 pub(crate) type Hours = [u64; DAY_HOURS as usize];
 
 /// The selector of reads whose own selector was not kept.
 pub(crate) const ALL_STREAMS: &str = "{}";
 
-/// What bytes are counted for.
+/// What is counted.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Subject {
     /// Bytes received for a stream. It has no labels if they were not kept.
     Received(Labels),
     /// Bytes read by queries with a stream selector.
     Read(String),
+    /// Lines, pushes or bytes that are not stored. Only tables of refusals have these, and they have no others.
+    Refused(Arc<Refusal>, Unit),
 }
 
 impl Subject {
     /// The same kind of subject without labels or matchers.
     pub(crate) fn anonymous(&self) -> Self {
         match self {
-            Self::Received(_) => Self::Received(Labels::empty()),
             Self::Read(_) => Self::Read(ALL_STREAMS.to_owned()),
+            _ => self.with_stream(|_| Labels::empty()),
+        }
+    }
+
+    pub(crate) fn stream(&self) -> Option<&Labels> {
+        match self {
+            Self::Received(labels) => Some(labels),
+            Self::Refused(refusal, _) => Some(&refusal.labels),
+            Self::Read(_) => None,
+        }
+    }
+
+    /// The subject with what `change` makes of its stream, if it has one.
+    pub(crate) fn with_stream(&self, change: impl FnOnce(&Labels) -> Labels) -> Self {
+        match self {
+            Self::Received(labels) => Self::Received(change(labels)),
+            Self::Refused(refusal, unit) => {
+                Self::Refused(Arc::new(refusal.with_labels(change(&refusal.labels))), *unit)
+            }
+            Self::Read(_) => self.clone(),
         }
     }
 
@@ -37,6 +64,7 @@ impl Subject {
         match self {
             Self::Received(labels) => slots + labels.heap_bytes(),
             Self::Read(selector) => slots + selector.len(),
+            Self::Refused(refusal, _) => slots + refusal.memory_bytes(),
         }
     }
 }
@@ -52,10 +80,8 @@ pub(crate) struct Account {
 
 impl Account {
     pub(crate) fn add(&mut self, mut subject: Subject, hours: &Hours) {
-        if let Subject::Received(labels) = &mut subject
-            && !self.demoted.is_empty()
-        {
-            *labels = demote(labels, &self.demoted);
+        if !self.demoted.is_empty() {
+            subject = subject.with_stream(|labels| demote(labels, &self.demoted));
         }
         let sums = self.rows.entry(subject).or_insert_with_key(|subject| {
             self.memory_bytes += subject.row_bytes::<Hours>();
@@ -66,12 +92,9 @@ impl Account {
         }
     }
 
-    /// The streams, each with its received bytes.
+    /// The streams, each with its counts.
     pub(crate) fn streams(&self) -> impl Iterator<Item = (&Labels, &Hours)> {
-        self.rows.iter().filter_map(|(subject, hours)| match subject {
-            Subject::Received(labels) => Some((labels, hours)),
-            Subject::Read(_) => None,
-        })
+        self.rows.iter().filter_map(|(subject, hours)| Some((subject.stream()?, hours)))
     }
 
     /// Gives up the detail that causes most rows, and keeps the sums. Returns false if none is left.

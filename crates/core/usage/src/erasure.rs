@@ -99,7 +99,7 @@ impl Table {
                 Subject::Received(stream) if is_selected(new, stream) => {
                     stream.iter().for_each(|(name, value)| candidates.insert(name, value));
                 }
-                Subject::Received(_) => {}
+                Subject::Received(_) | Subject::Refused(..) => {}
                 // A query may name a stream of an earlier day, and by another label than the request does.
                 Subject::Read(selector) => {
                     for label in matchers(selector).iter().flat_map(selectors::named_labels) {
@@ -130,6 +130,7 @@ impl Table {
             let subject = match subject {
                 Subject::Received(stream) => Subject::Received(without(&stream, erased)),
                 Subject::Read(selector) => Subject::Read(selectors::without(selector, erased)),
+                Subject::Refused(..) => subject,
             };
             self.add(tenant, subject, &hours);
         }

@@ -38,11 +38,7 @@ impl Table {
         let mut expired = Account::default();
         let mut is_changed = false;
         for (subject, hours) in account.rows {
-            let is_expired = match &subject {
-                Subject::Received(labels) => has_expired(labels),
-                Subject::Read(_) => has_expired(&Labels::empty()),
-            };
-            if is_expired {
+            if has_expired(subject.stream().unwrap_or(&Labels::empty())) {
                 let reduced = without_names(&subject, &varied);
                 is_changed |= reduced != subject;
                 expired.add(reduced, &hours);
@@ -63,7 +59,7 @@ impl Table {
 /// an erasure has demoted it.
 pub(crate) fn varied_names(account: &Account) -> BTreeSet<String> {
     let selectors = account.rows.keys().filter_map(|subject| match subject {
-        Subject::Received(_) => None,
+        Subject::Received(_) | Subject::Refused(..) => None,
         Subject::Read(selector) => Some(matchers(selector)),
     });
     let matchers: Vec<Matcher> = selectors.flatten().collect();
@@ -82,7 +78,7 @@ pub(crate) fn varied_names(account: &Account) -> BTreeSet<String> {
 
 fn without_names(subject: &Subject, names: &BTreeSet<String>) -> Subject {
     match subject {
-        Subject::Received(labels) => Subject::Received(demote(labels, names)),
+        Subject::Received(_) | Subject::Refused(..) => subject.with_stream(|labels| demote(labels, names)),
         Subject::Read(selector) => {
             let all = matchers(selector);
             let kept = all.iter().filter(|matcher| !names.contains(matcher.name()));

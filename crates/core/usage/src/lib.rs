@@ -1,10 +1,11 @@
-//! Usage: bytes received, stored and read, by tenant and label.
+//! Usage: bytes received, stored and read, by tenant and label. The record of refusals is a second [`Kind`] of table.
 //!
 //! - [`Meter`]: what a distributor or a query frontend has counted since it last reported.
 //! - [`Table`]: the counts of one day, with an `account` for each tenant. `format` is its encoding,
 //!   `expiry` applies retention to it, and `erasure` delete requests.
 //! - [`DayObjects`]: the stored tables that make up a day.
 //! - [`Report`]: the sums of many days, grouped by labels.
+//! - [`Refusal`]: what a row of the record counts, with its [`Reason`]. [`RefusalReport`] adds such rows up.
 //!
 //! Not here: clocks, the transport of tables, the bucket.
 
@@ -14,6 +15,9 @@ mod erasure;
 mod expiry;
 mod format;
 mod meter;
+mod reason;
+mod refusal;
+mod refusal_report;
 mod report;
 mod summary;
 mod table;
@@ -23,9 +27,12 @@ mod tests;
 pub use day::{DayObjects, INCREMENT_ID_MIN};
 pub use erasure::{Erasure, LabelValues};
 pub use meter::Meter;
+pub use reason::Reason;
+pub use refusal::{Amount, Refusal, first_day_of_refusals};
+pub use refusal_report::{ReasonTotal, RefusalReport, RefusalRow, Refusals};
 pub use report::{Grouping, Report, Selection};
 pub use summary::{Bytes, CostlyPattern, Row, Summary};
-pub use table::Table;
+pub use table::{Kind, Table};
 
 /// The resolution of usage.
 pub const HOUR_NS: i64 = 3_600_000_000_000;

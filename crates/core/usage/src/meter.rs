@@ -1,25 +1,30 @@
 //! The counts of a service since it last reported them.
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
 
 use parking_lot::Mutex;
 use skald_model::{Labels, TenantId};
 
 use crate::{
     account::{ALL_STREAMS, Hours, Subject},
-    table::Table,
+    refusal::{Amount, Refusal, TENANTS_MAX},
+    table::{Kind, Table},
 };
 
-/// A meter takes at most one part in this many of the process's memory, and at most this many bytes.
+/// A meter of usage takes at most one part in this many of the process's memory, and at most this many bytes.
 const MEMORY_PART: u64 = 128;
 const MEMORY_BYTES_MAX: u64 = 32 << 20;
 
 /// The part of a query in which selectors are looked for.
 const QUERY_BYTES_MAX: usize = 4 << 10;
 
-/// Counts bytes. It knows no time: everything is in the first hour of its table.
+/// Counts usage or refusals. It knows no time: everything is in the first hour of its table.
 #[derive(Debug)]
 pub struct Meter {
+    kind: Kind,
     counts: Mutex<Counts>,
     bytes_max: usize,
 }
@@ -28,17 +33,29 @@ pub struct Meter {
 #[derive(Debug, Default)]
 struct Counts {
     tenants: BTreeMap<TenantId, HashMap<Subject, u64>>,
+    without_tenant: HashMap<Subject, u64>,
     memory_bytes: usize,
 }
 
 impl Meter {
-    /// An empty meter for a process with this much memory.
+    /// An empty meter of usage for a process with this much memory.
     pub fn new(memory_limit: u64) -> Self {
-        Self { counts: Mutex::default(), bytes_max: (memory_limit / MEMORY_PART).min(MEMORY_BYTES_MAX) as usize }
+        Self::of(Kind::Usage, memory_limit)
+    }
+
+    /// An empty meter of `kind` for a process with this much memory.
+    pub fn of(kind: Kind, memory_limit: u64) -> Self {
+        let bytes_max = kind.part_of((memory_limit / MEMORY_PART).min(MEMORY_BYTES_MAX));
+        Self { kind, counts: Mutex::default(), bytes_max }
+    }
+
+    /// What the meter counts.
+    pub fn kind(&self) -> Kind {
+        self.kind
     }
 
     /// Counts the bytes of each stream of an acknowledged push.
-    pub fn received(&self, tenant: &TenantId, streams: Vec<(Labels, u64)>) {
+    pub fn received(&self, tenant: &TenantId, streams: impl IntoIterator<Item = (Labels, u64)>) {
         self.add(tenant, streams.into_iter().map(|(labels, bytes)| (Subject::Received(labels), bytes)));
     }
 
@@ -48,6 +65,33 @@ impl Meter {
         let count = selectors.len() as u64;
         let parts = (0..count).map(|index| bytes / count + u64::from(index < bytes % count));
         self.add(tenant, selectors.into_iter().map(|selector| Subject::Read(selector.to_owned())).zip(parts));
+    }
+
+    /// Counts refused lines, by reason alone if there is no `tenant` to trust.
+    ///
+    /// A full meter gives up labels. Rows without labels still add up with the number of tenants, so at twice its size it
+    /// gives up tenants too.
+    pub fn refused(&self, tenant: Option<&TenantId>, refusal: Refusal, amount: Amount) {
+        let Some((unit, _)) = amount.counts().next() else { return };
+        let Counts { tenants, without_tenant, memory_bytes } = &mut *self.counts.lock();
+        let mut refusal = Arc::new(refusal);
+        let known = tenant.and_then(|tenant| tenants.get(tenant));
+        let has_row =
+            |refusal: &Arc<Refusal>| known.is_some_and(|it| it.contains_key(&Subject::Refused(refusal.clone(), unit)));
+        if *memory_bytes >= self.bytes_max && !has_row(&refusal) {
+            refusal = Arc::new(refusal.with_labels(Labels::empty()));
+        }
+        let has_room = *memory_bytes < 2 * self.bytes_max && (known.is_some() || tenants.len() < TENANTS_MAX);
+        let rows = match tenant {
+            Some(tenant) if has_room || has_row(&refusal) => tenants.entry(tenant.clone()).or_default(),
+            _ => {
+                refusal = Arc::new(refusal.reason_alone());
+                without_tenant
+            }
+        };
+        for (unit, count) in amount.counts() {
+            add_to(rows, Subject::Refused(Arc::clone(&refusal), unit), count, memory_bytes);
+        }
     }
 
     /// Estimated size of the counts in memory; 0 if there are none.
@@ -63,13 +107,17 @@ impl Meter {
     /// Returns the counts, and starts again from zero. CPU-bound.
     pub fn take(&self) -> Table {
         let counts = std::mem::take(&mut *self.counts.lock());
-        let mut table = Table::default();
+        let mut table = Table::of(self.kind);
         let mut hours = Hours::default();
         for (tenant, rows) in counts.tenants {
             for (subject, bytes) in rows {
                 hours[0] = bytes;
                 table.add(&tenant, subject, &hours);
             }
+        }
+        for (subject, count) in counts.without_tenant {
+            hours[0] = count;
+            table.without_tenant.add(subject, &hours);
         }
         table
     }
@@ -79,18 +127,22 @@ impl Meter {
         if counts.peek().is_none() {
             return;
         }
-        let Counts { tenants, memory_bytes } = &mut *self.counts.lock();
+        let Counts { tenants, memory_bytes, .. } = &mut *self.counts.lock();
         let rows = tenants.entry(tenant.clone()).or_default();
         for (subject, bytes) in counts {
             let has_room = *memory_bytes < self.bytes_max || rows.contains_key(&subject);
             let subject = if has_room { subject } else { subject.anonymous() };
-            let sum = rows.entry(subject).or_insert_with_key(|subject| {
-                *memory_bytes += subject.row_bytes::<u64>();
-                0
-            });
-            *sum = sum.saturating_add(bytes);
+            add_to(rows, subject, bytes, memory_bytes);
         }
     }
+}
+
+fn add_to(rows: &mut HashMap<Subject, u64>, subject: Subject, count: u64, memory_bytes: &mut usize) {
+    let sum = rows.entry(subject).or_insert_with_key(|subject| {
+        *memory_bytes += subject.row_bytes::<u64>();
+        0
+    });
+    *sum = sum.saturating_add(count);
 }
 
 /// Returns the stream selectors of a valid query, at least one. This runs for each task, for which the parser would be

@@ -15,11 +15,12 @@ use skald_model::{DEMOTED_VALUE, Labels, TenantId};
 use crate::{
     DAY_HOURS,
     account::{Account, Hours, Subject},
+    refusal::INCOMPLETE_LABEL,
     summary::{Bytes, Row, Summary},
     table::Table,
 };
 
-const HOUR_SECONDS: i64 = 3600;
+pub(crate) const HOUR_SECONDS: i64 = 3600;
 
 /// Memory of a group without its labels, and of one of its steps, including their part of the response.
 const GROUP_BYTES: usize = 1024;
@@ -47,10 +48,20 @@ pub struct Selection {
 
 impl Selection {
     /// A stream is left out if the labels that would decide were not kept.
-    fn includes(&self, stream: &Labels) -> bool {
-        self.matchers
-            .iter()
-            .all(|matcher| !stream.is_empty() && !is_demoted(matcher, stream) && matcher.matches(stream))
+    pub(crate) fn includes(&self, stream: &Labels) -> bool {
+        self.matchers.iter().all(|matcher| is_decided(matcher, stream) && matcher.matches(stream))
+    }
+
+    /// Returns false if the labels that were kept rule the stream out.
+    pub(crate) fn may_include(&self, stream: &Labels) -> bool {
+        self.matchers.iter().all(|matcher| !is_decided(matcher, stream) || matcher.matches(stream))
+    }
+}
+
+fn is_decided(matcher: &Matcher, stream: &Labels) -> bool {
+    match stream.get(matcher.name()) {
+        Some(value) => value != DEMOTED_VALUE,
+        None => !stream.is_empty() && stream.get(INCOMPLETE_LABEL).is_none(),
     }
 }
 
@@ -108,6 +119,7 @@ impl Report {
                         let Some(labels) = self.group_of(&selection, stream) else { continue };
                         self.add_hours((tenant.clone(), labels), day, hours, |sums, bytes| sums.received += bytes);
                     }
+                    Subject::Refused(..) => {}
                     Subject::Read(_) if selection.hides_streams => {}
                     Subject::Read(selector) => {
                         let matchers = parse_matchers_allow_empty(selector).unwrap_or_default();

@@ -98,7 +98,7 @@ fn a_full_table_loses_detail_of_its_largest_tenant_but_no_bytes() {
 #[test]
 fn a_full_meter_counts_new_streams_without_labels() {
     let meter = Meter::new(1024);
-    meter.received(&tenant("t"), ["a", "b", "a"].map(|team| (stream(team, "x"), 5)).to_vec());
+    meter.received(&tenant("t"), ["a", "b", "a"].map(|team| (stream(team, "x"), 5)));
     let table = meter.take();
     assert_eq!(text(report(&table, 0..99, "team", "{}", false)), "t:a 10 0 0, t: 5 0 0");
     assert_eq!(text(report(&table, 0..99, "team", "{team!=`b`}", true)), "t:a 10 - -");
@@ -136,7 +136,7 @@ fn the_stored_sample_of_a_merged_table_is_read() {
 fn expired_streams_leave_their_sums_and_the_labels_with_few_values() {
     let meter = Meter::new(1 << 30);
     let pods = (0..600).map(|pod| (stream(["a", "b"][pod % 2], &format!("pod-{pod}")), 10));
-    meter.received(&tenant("t"), pods.collect());
+    meter.received(&tenant("t"), pods);
     meter.received(&tenant("small"), vec![(stream("a", "x"), 1)]);
     meter.read(&tenant("t"), "{team=`a`, pod=`pod-2`}", 40);
     let mut table = meter.take();
@@ -160,7 +160,7 @@ fn expired_streams_leave_their_sums_and_the_labels_with_few_values() {
 fn combinations_of_labels_with_few_values_expire_too() {
     let meter = Meter::new(1 << 30);
     let streams = (0..6000).map(|n| (stream(&format!("team-{}", n % 50), &format!("node-{}", n / 50)), 1));
-    meter.received(&tenant("t"), streams.collect());
+    meter.received(&tenant("t"), streams);
     let mut table = meter.take();
     let by_team = text(report(&table, 0..99, "team", "{}", false));
     assert!(table.expire(&tenant("t"), |_| true));

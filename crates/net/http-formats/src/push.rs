@@ -145,15 +145,6 @@ impl PushBodyError {
     pub(crate) fn invalid(text: impl Into<String>) -> Self {
         Self::Invalid(text.into())
     }
-
-    /// The kind of error, as a label for metrics and logs.
-    pub fn reason(&self) -> &'static str {
-        match self {
-            Self::TooLarge { .. } | Self::Memory(_) => "request_body_too_large",
-            Self::NothingFound(_) => "unknown_body",
-            Self::Invalid(_) => "unreadable_body",
-        }
-    }
 }
 
 impl PushEntry<'_> {

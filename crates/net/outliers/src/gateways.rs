@@ -83,4 +83,8 @@ impl UsageApi for WatchedUsage {
     async fn read(&self, object: pb::UsageObject) -> Result<pb::UsageTable, RpcError> {
         self.outliers.watch(&self.id, self.client.read(object)).await
     }
+
+    async fn refusals(&self, request: pb::RefusalsRequest) -> Result<pb::RefusalTables, RpcError> {
+        self.outliers.watch(&self.id, self.client.refusals(request)).await
+    }
 }

@@ -38,6 +38,7 @@ import { describe, duration, resolve, stepFor } from './time/time.js';
 import { Contrast } from './views/contrast.js';
 import { warnOfRetention } from './views/notices.js';
 import { patterns } from './views/patterns.js';
+import { refusals } from './views/refusals.js';
 import { start } from './views/start.js';
 import { topValues } from './views/top.js';
 import { usage } from './views/usage.js';
@@ -172,7 +173,7 @@ async function run(isRefresh = false) {
   span = times();
   const ahead = now() - Date.now();
   const text = state.query.trim();
-  if (isPlain(text) && state.view === 'usage') remember({ view: 'lines' });
+  if (isPlain(text) && ['usage', 'refusals'].includes(state.view)) remember({ view: 'lines' });
   editor.value = state.query;
   filters.draw();
   drawTools();
@@ -214,6 +215,7 @@ async function present(text, signal, shown, found) {
   parts.became.hidden ||= !isPlain(text) || state.view === 'rules';
   if (state.view === 'rules') return (await import('./alerts/rules.js')).rules(parts.rules, () => run(), signal);
   if (state.view === 'usage') return usage(parts.usage, state, span, go, signal);
+  if (state.view === 'refusals') return refusals(parts.usage, text, span, signal);
   if (!text) return start(parts.start, span, { range: state, run: ask, go, again: run, shown }, signal);
   logql = isPlain(text) ? await translate(text, signal) : text;
   list.setColumns(columnsOf(state));

@@ -81,6 +81,7 @@ files![
     "views/contrast.js",
     "views/notices.js",
     "views/patterns.js",
+    "views/refusals.js",
     "views/sidebar.js",
     "views/start.js",
     "views/top.js",

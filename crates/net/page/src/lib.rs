@@ -9,7 +9,7 @@
 //! | `query` | the editor, the added filters, and the state in the URL |
 //! | `lines` | the list of lines, their context, and live mode |
 //! | `charts` | charts of counts and of metric queries |
-//! | `views` | the start page, the sidebar, contrasts, patterns and usage |
+//! | `views` | the start page, the sidebar, contrasts, patterns, usage and refusals |
 //! | `alerts` | alerts, rules and saved searches |
 //! | `shell` | the frame, popups, settings and tenants |
 //! | `style` | the stylesheets |

@@ -4,10 +4,11 @@
 //!    cache the `recent` ones. `source` loads users and keys, and `resource` tells assistants where to sign in.
 //! 2. This file checks the user's permissions against the route, after `wildcard` has replaced `*` by tenants.
 //! 3. `tenant` gives handlers the tenants that the request may access, and `lease` tells live tails when that access ends.
-//! 4. `audit` logs the request.
+//! 4. `audit` logs the request, and `denied_push` tells the distributor of the pushes that end here.
 
 mod audit;
 mod denial;
+mod denied_push;
 mod lease;
 mod login;
 mod passwords;
@@ -36,6 +37,7 @@ use skald_model::{ErrorCode, TenantId};
 use self::login::Login;
 pub use self::{
     audit::{Audit, AuditLine},
+    denied_push::{DeniedPush, OnDeniedPush},
     lease::{Lease, Revoked},
     login::{Logins, RULER_TOKEN, RulerToken, Rulers},
     source::verify_auth,
@@ -69,6 +71,8 @@ pub(crate) struct Guard {
     pub(crate) resource: Option<Arc<Resource>>,
     /// `None` unless `*` stands for all tenants, and this process answers queries.
     pub(crate) list_tenants: Option<ListTenants>,
+    /// `None` unless this process takes pushes.
+    pub(crate) on_denied_push: Option<OnDeniedPush>,
 }
 
 /// Attaches a [`Grant`] to the request and passes it on, or rejects it.
@@ -97,6 +101,7 @@ pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, nex
     let login = match logins.log_in(&parts.headers, client).await {
         Ok(login) => login,
         Err(denial) => {
+            guard.note_denial(need, DeniedPush::of_login(&denial), &parts);
             let has_credentials = denial != Denial::Missing;
             let mut response = logins.deny(denial, client).await;
             if let (Some(resource), Some(resource::ASSISTANTS)) = (&guard.resource, route) {
@@ -122,7 +127,10 @@ pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, nex
             }
             next.run(Request::from_parts(parts, body)).await
         }
-        Err(refusal) => refusal.into_response(),
+        Err(refusal) => {
+            guard.note_denial(need, DeniedPush::of_tenant(&refusal), &parts);
+            refusal.into_response()
+        }
     };
     if let Some(line) = &line {
         line.set_status(response.status());
@@ -131,6 +139,12 @@ pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, nex
 }
 
 impl Guard {
+    fn note_denial(&self, need: Requirement, denied: DeniedPush, parts: &Parts) {
+        if let (Requirement::Right(Right::Push), Some(note)) = (need, &self.on_denied_push) {
+            note(denied, parts);
+        }
+    }
+
     async fn apply_wildcard(
         &self,
         route: Option<&str>,

@@ -33,8 +33,8 @@ mod workers;
 
 pub use api::{ApiError, Markup, accepts_html, grpc_error::is_grpc, root_of, status_page, wants_categorized_labels};
 pub use auth::{
-    AllTenants, Audit, AuditLine, Bounded, Lease, ListTenants, Logins, ORG_ID, Queryable, RULER_TOKEN, Revoked,
-    RulerToken, Rulers, Tenant, Tenants, verify_auth,
+    AllTenants, Audit, AuditLine, Bounded, DeniedPush, Lease, ListTenants, Logins, ORG_ID, OnDeniedPush, Queryable,
+    RULER_TOKEN, Revoked, RulerToken, Rulers, Tenant, Tenants, verify_auth,
 };
 pub use peers::{BadAddress, Dialer, Duplex, GrpcPool, ProcessIdentity};
 pub use port::{Inbound, Rejection, TLS_CONNECTION_BYTES};

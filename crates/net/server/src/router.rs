@@ -50,6 +50,7 @@ pub(crate) fn http_router(
     admin: Admin,
     home: Option<MethodRouter>,
     list_tenants: Option<auth::ListTenants>,
+    on_denied_push: Option<auth::OnDeniedPush>,
 ) -> Router {
     let has_page = home.is_some();
     let routes = admin::router(admin, home.clone())
@@ -84,6 +85,7 @@ pub(crate) fn http_router(
         has_peers,
         resource,
         list_tenants,
+        on_denied_push,
     };
     let routing =
         PortRouting { has_admin_port: parts.config.server.admin_listen_port != 0, prefix: prefix.into(), has_page };
@@ -107,7 +109,12 @@ pub(crate) fn http_router(
 }
 
 /// Adds the logins, permissions, tenants and timeouts of the HTTP port to the gRPC `calls` of external clients.
-pub(crate) fn guard_external(parts: &ServerParts, logins: Option<Arc<Logins>>, calls: Router) -> Router {
+pub(crate) fn guard_external(
+    parts: &ServerParts,
+    logins: Option<Arc<Logins>>,
+    calls: Router,
+    on_denied_push: Option<auth::OnDeniedPush>,
+) -> Router {
     let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
     let guard = Guard {
         logins,
@@ -118,6 +125,7 @@ pub(crate) fn guard_external(parts: &ServerParts, logins: Option<Arc<Logins>>, c
         has_peers: false,
         resource: None,
         list_tenants: None,
+        on_denied_push,
     };
     let bodies = BodyMemory { memory: parts.memory.clone(), tenants: Arc::clone(&tenants), prefix: "".into() };
     calls.layer((

@@ -38,6 +38,8 @@ pub struct Mount {
     pub home: Option<MethodRouter>,
     /// With this, `X-Scope-OrgID: *` stands for all tenants in queries.
     pub list_tenants: Option<crate::ListTenants>,
+    /// Is told of the pushes that fail for their credentials or permissions.
+    pub on_denied_push: Option<crate::OnDeniedPush>,
 }
 
 /// Failure to open the ports.
@@ -114,7 +116,7 @@ impl Server {
         let (health, _) = tonic_health::server::health_reporter();
         let starting = Router::new().fallback(|| async { ApiError::unavailable("starting", Duration::from_secs(1)) });
         let admin = Admin { parts: Arc::clone(&parts), links: Vec::new(), overview: None, ingester_ids: None };
-        let starting = http_router(&parts, logins.clone(), starting, admin, None, None);
+        let starting = http_router(&parts, logins.clone(), starting, admin, None, None, None);
         let http_routes = SharedRouter::new(starting.clone());
         let grpc_starting =
             Router::new().fallback(|| async { tonic::Status::unavailable("starting").into_http::<axum::body::Body>() });
@@ -206,19 +208,20 @@ impl Server {
 
     /// Installs the routes of the services. The process is not ready before this call.
     pub async fn mount(&mut self, mount: Mount) {
-        let Mount { http, mut grpc, external_grpc, links, overview, ingester_ids, home, list_tenants } = mount;
+        let Mount { http, mut grpc, external_grpc, links, overview, ingester_ids, home, list_tenants, on_denied_push } =
+            mount;
         let (health, service) = tonic_health::server::health_reporter();
         health.set_service_status("", ServingStatus::Serving).await;
         self.health = health;
         grpc.add_service(service);
-        let external = guard_external(&self.parts, self.logins.clone(), external_grpc);
+        let external = guard_external(&self.parts, self.logins.clone(), external_grpc, on_denied_push.clone());
         if let Some((_, routes)) = &self.otlp {
             routes.set(grpc_router(&self.parts, Routes::default(), external.clone()));
         }
         self.grpc_routes.set(self.identity.guard_grpc(grpc_router(&self.parts, grpc.routes(), external)));
         let http = http.fallback(|| async { ApiError::not_found() });
         let admin = Admin { parts: Arc::clone(&self.parts), links, overview, ingester_ids };
-        let http = http_router(&self.parts, self.logins.clone(), http, admin, home, list_tenants);
+        let http = http_router(&self.parts, self.logins.clone(), http, admin, home, list_tenants, on_denied_push);
         if let Some((_, routes)) = &self.admin {
             routes.set(admin_port::router(http.clone()));
         }

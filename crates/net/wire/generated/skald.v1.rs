@@ -2208,6 +2208,33 @@ pub struct UsageBatch {
     /// skald_usage::Table, encoded, with all counts in its first hour.
     #[prost(bytes = "bytes", tag = "2")]
     pub table: ::prost::bytes::Bytes,
+    /// A table of refusals, in place of `table`. A gateway without Refusals rejects such a batch, so its sender keeps it.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub refusals: ::prost::bytes::Bytes,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RefusalsRequest {
+    /// Empty for all tenants.
+    #[prost(string, repeated, tag = "1")]
+    pub tenants: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RefusalTables {
+    /// At most one for yesterday and one for today.
+    #[prost(message, repeated, tag = "1")]
+    pub days: ::prost::alloc::vec::Vec<RefusalTable>,
+    /// The keys of the objects that are left out.
+    #[prost(string, repeated, tag = "2")]
+    pub unreadable: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RefusalTable {
+    /// Days since the epoch.
+    #[prost(uint32, tag = "1")]
+    pub day: u32,
+    /// skald_usage::Table.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub encoded: ::prost::bytes::Bytes,
 }
 /// Days since the epoch, both included.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3118,6 +3145,25 @@ pub mod usage_client {
             req.extensions_mut().insert(GrpcMethod::new("skald.v1.Usage", "Read"));
             self.inner.unary(req, path, codec).await
         }
+        /// Returns the record of refusals, with the counts that this gateway has not saved yet.
+        pub async fn refusals(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RefusalsRequest>,
+        ) -> std::result::Result<tonic::Response<super::RefusalTables>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/skald.v1.Usage/Refusals");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("skald.v1.Usage", "Refusals"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -3152,6 +3198,11 @@ pub mod usage_server {
             &self,
             request: tonic::Request<super::UsageObject>,
         ) -> std::result::Result<tonic::Response<super::UsageTable>, tonic::Status>;
+        /// Returns the record of refusals, with the counts that this gateway has not saved yet.
+        async fn refusals(
+            &self,
+            request: tonic::Request<super::RefusalsRequest>,
+        ) -> std::result::Result<tonic::Response<super::RefusalTables>, tonic::Status>;
     }
     /// Usage statistics, served by index gateways.
     #[derive(Debug)]
@@ -3387,6 +3438,49 @@ pub mod usage_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ReadSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/skald.v1.Usage/Refusals" => {
+                    #[allow(non_camel_case_types)]
+                    struct RefusalsSvc<T: Usage>(pub Arc<T>);
+                    impl<T: Usage> tonic::server::UnaryService<super::RefusalsRequest>
+                    for RefusalsSvc<T> {
+                        type Response = super::RefusalTables;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RefusalsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Usage>::refusals(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RefusalsSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

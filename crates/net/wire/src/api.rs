@@ -25,7 +25,7 @@ pub use distributor::{DistributorApi, DistributorGrpc, distributor_server};
 pub use gateway::{GatewayApi, GatewayGrpc, gateway_server};
 pub use ingester::{IngesterApi, IngesterGrpc, TENANT_LIST_LEASE, ingester_server};
 pub use scheduler::{SchedulerApi, SchedulerGrpc, scheduler_server};
-pub use usage::{UsageApi, UsageGateways, UsageGrpc, usage_server};
+pub use usage::{UsageApi, UsageGateways, UsageGrpc, read_refusals, usage_server};
 
 use crate::RpcError;
 

@@ -14,7 +14,7 @@
 //! - `transpose`: keeps the window filters of large days up to date.
 //! - `gc`: deletes unreferenced objects.
 //! - `tidy`: archives settled delete requests, and retires ended logs.
-//! - `usage`: merges the usage of past days, and applies retention to it.
+//! - `usage`: merges the usage of past days, and applies retention to it. It also deletes old refusals.
 //! - `reclaim`: frees the disk of a filesystem store, with the help of the others.
 //!
 //! Each job is a struct with its own state between rounds, and only `cut` and `reclaim` use others. A job selects the work;

@@ -43,7 +43,7 @@ use self::{
     stream_totals::{StreamTotals, bytes_and_newest},
     timestamps::Timestamps,
 };
-use crate::push::{Reason, Rejection, Rejections, excerpt};
+use crate::push::{AcceptedStream, Reason, Rejection, Rejections, excerpt};
 
 /// Result of admitting a push.
 #[derive(Debug, Default)]
@@ -55,8 +55,8 @@ pub(crate) struct Admitted {
     pub(crate) lines: u64,
     /// Accepted bytes of lines and metadata, as the limits count them.
     pub(crate) bytes: u64,
-    /// The part of `bytes` in each stream.
-    pub(crate) stream_bytes: Vec<(Labels, u64)>,
+    /// The part of each stream.
+    pub(crate) streams: Vec<AcceptedStream>,
     /// The part of `bytes` that is metadata.
     pub(crate) metadata_bytes: u64,
     /// Number of accepted entries with a demoted label.
@@ -155,6 +155,7 @@ impl Admission<'_> {
         let stored = self.demote(labels, newest);
         let demoted = stored.as_ref().map_or_else(Vec::new, |stored| demoted_pairs(labels, stored));
         let total = self.totals.get_mut(labels);
+        let undemoted = stored.is_some().then(|| labels.clone());
         let labels = stored.as_ref().unwrap_or(labels);
         let charge = || rates.admit(tenant, labels, total.line_bytes, total.newest, limits, now);
         let (shards, is_backlog) = match *total.verdict.get_or_insert_with(charge) {
@@ -168,7 +169,7 @@ impl Admission<'_> {
         };
         buffers.shards.resize_with(shards.max(buffers.shards.len()), StreamBatchBuilder::default);
         let mut moved = timestamps.of_stream(position).peekable();
-        let bytes_before = self.out.bytes;
+        let Admitted { lines: lines_before, bytes: bytes_before, metadata_bytes: metadata_before, .. } = self.out;
         let bytes_max = admitted_bytes_max(limits);
         let mut batch_end = bytes_before + BATCH_BYTES_MAX;
         for (index, entry) in stream.entries.iter().enumerate() {
@@ -213,9 +214,11 @@ impl Admission<'_> {
             }
         }
         self.add_all(labels, &mut buffers.shards);
-        self.out.stream_bytes.push((labels.clone(), self.out.bytes - bytes_before));
+        let (lines, bytes) = (self.out.lines - lines_before, self.out.bytes - bytes_before);
+        let line_bytes = bytes - (self.out.metadata_bytes - metadata_before);
+        self.out.streams.push(AcceptedStream { labels: labels.clone(), undemoted, lines, line_bytes, bytes });
         if is_backlog {
-            self.out.backlog_bytes += self.out.bytes - bytes_before;
+            self.out.backlog_bytes += bytes;
             self.out.backlog_id = self.out.backlog_id.wrapping_add(labels.hash64() ^ newest.as_nanos().cast_unsigned());
         }
     }

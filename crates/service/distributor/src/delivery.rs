@@ -7,7 +7,7 @@ mod replicate;
 use std::{sync::Arc, time::Duration};
 
 use skald_limits::Limits;
-use skald_model::{Labels, TenantId};
+use skald_model::TenantId;
 use skald_ring::RingView;
 use skald_usage::Meter;
 
@@ -18,7 +18,7 @@ use self::{
 };
 use crate::{
     admission::PlacedBatch,
-    push::{PushError, RejectedLines, Sender, excerpt::shorten},
+    push::{AcceptedStream, Push, PushError, Reason, RejectedLines, excerpt::shorten},
     quota::{CatchUp, Ticket},
     report::Reporter,
 };
@@ -31,8 +31,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct Prepared {
     pub(crate) number: u64,
     pub(crate) batches: Vec<PlacedBatch>,
-    /// Bytes of lines and metadata in each stream.
-    pub(crate) stream_bytes: Vec<(Labels, u64)>,
+    pub(crate) streams: Vec<AcceptedStream>,
     /// The push's place in the queue, if it is backlog.
     pub(crate) ticket: Option<Ticket>,
     pub(crate) at_stream_limit: AtStreamLimit,
@@ -69,14 +68,15 @@ impl Delivery {
     }
 
     /// Sends the rows to their replicas. Backlog first waits for its turn.
-    pub(crate) async fn deliver(
-        &self,
-        sender: &Arc<Sender>,
-        limits: &Limits,
-        mut prepared: Prepared,
-    ) -> Result<(), PushError> {
+    pub(crate) async fn deliver(&self, push: &Push, prepared: Prepared) -> Result<(), PushError> {
+        let Push { sender, limits, tally, .. } = push;
+        let mut streams = prepared.streams;
+        let failed = |error: PushError| {
+            tally.fail_streams(error.reason(), &streams);
+            error
+        };
         let permit = match prepared.ticket {
-            Some(ticket) => Some(self.catch_up.wait(ticket).await.ok_or_else(overloaded)?),
+            Some(ticket) => Some(self.catch_up.wait(ticket).await.ok_or_else(|| failed(overloaded()))?),
             None => None,
         };
         let view = self.ingesters(&sender.tenant, limits);
@@ -84,13 +84,14 @@ impl Delivery {
         if let Some(permit) = permit {
             permit.finish(matches!(stored, Err(ReplicateError::Quorum(_) | ReplicateError::Busy)));
         }
-        if let Some(RejectedStreams { first, hashes, lines, bytes, has_failure }) = stored? {
+        let rejected = stored.map_err(|error| failed(error.into()))?;
+        if let Some(RejectedStreams { first, hashes, lines, bytes, has_failure }) = rejected {
+            let is_rejected = |stream: &AcceptedStream| hashes.contains(&stream.labels.hash64());
+            tally.fail_streams(Reason::StreamLimit, streams.iter().filter(|stream| is_rejected(stream)));
             let text = shorten(first.message);
             self.reporter.discard(sender, &first.reason, lines, bytes, &text);
             match (prepared.at_stream_limit, first.status) {
-                (AtStreamLimit::Discard, _) if !has_failure => {
-                    prepared.stream_bytes.retain(|(labels, _)| !hashes.contains(&labels.hash64()))
-                }
+                (AtStreamLimit::Discard, _) if !has_failure => streams.retain(|stream| !is_rejected(stream)),
                 (_, 429) => return Err(PushError::Limited(text)),
                 _ => {
                     return Err(PushError::Rejected(RejectedLines { partial: false, lines, text }));
@@ -98,7 +99,7 @@ impl Delivery {
             }
         }
         // Counted only now, because a push that fails comes again.
-        self.meter.received(&sender.tenant, prepared.stream_bytes);
+        self.meter.received(&sender.tenant, streams.into_iter().map(|stream| (stream.labels, stream.bytes)));
         Ok(())
     }
 

@@ -1,6 +1,7 @@
 //! The HTTP and gRPC endpoints. Each reads a request, passes it to the pipeline, and maps the outcome to its protocol's response.
 //!
-//! 1. The handlers: `loki` (Loki's formats, and OTLP over HTTP), `otlp_grpc`, `elasticsearch`, `json_lines` and `journal`.
+//! 1. The handlers: `loki` (Loki's formats, and OTLP over HTTP), `otlp_grpc`, `elasticsearch`, `json_lines` and `journal`. `sender` finds
+//!    their tenant.
 //! 2. `receive` reads the body within the limits, and waits in `decode_limit`. Only `journal` streams its body instead.
 //! 3. `decode` parses Loki's formats and OTLP, and `documents` parses JSON documents.
 //! 4. `partial_success` decides which rejected lines still allow a successful response.
@@ -15,6 +16,7 @@ mod loki;
 mod otlp_grpc;
 mod partial_success;
 mod receive;
+mod sender;
 
 use std::sync::Arc;
 
@@ -36,7 +38,7 @@ pub(crate) fn router(
 ) -> Router {
     loki::router(Arc::clone(receiver))
         .merge(grpc_router(Arc::clone(receiver)))
-        .merge(elasticsearch::router(Arc::clone(documents)))
+        .merge(elasticsearch::router(Arc::clone(documents), reporter.clone()))
         .merge(json_lines::router(Arc::clone(documents)))
-        .merge(journal::router(Arc::clone(pipeline), reporter.clone()))
+        .merge(journal::router(Arc::clone(pipeline)))
 }

@@ -10,7 +10,7 @@
 //! 5. `quota` accepts or rejects the push as a whole.
 //! 6. `delivery` sends the rows to ingesters, and waits for the quorum.
 //!
-//! The steps share `push` (a push and its errors), `report` (metrics and logs) and `tenants` (state by tenant).
+//! The steps share `push` (a push and its errors), `report` (metrics, logs and refusals) and `tenants` (state by tenant).
 //! `skald_http_formats::push` decodes bodies, and `skald_ring` places streams on ingesters.
 //!
 //! The distributor stores no data. A restart loses only its measurements of rates and label values.

@@ -4,6 +4,7 @@
 //! 2. The decoder calls the [`Preparer`] in `prepare`. That applies the rules which `tenant_rules` has compiled, admits
 //!    the entries, charges the quota and encodes the rows.
 //! 3. [`Delivery`] sends the rows to their replicas and waits for the quorum.
+//! 4. The lines that are not stored enter the record of refusals.
 
 mod age;
 mod ingest;
@@ -30,6 +31,7 @@ pub(crate) use self::{
 use crate::{
     delivery::{Delivery, Prepared},
     push::{Push, PushError, Sender},
+    report::Reporter,
 };
 
 /// Runs pushes from their bodies to the ingesters.
@@ -40,6 +42,7 @@ pub(crate) struct Pipeline {
     pub(crate) age_clock: AgeClock,
     /// Limit on the bytes that one push reserves before it knows that it needs them.
     pub(crate) advance_max: usize,
+    pub(crate) reporter: Reporter,
     workers: Workers,
     preparer: Preparer,
     delivery: Delivery,
@@ -53,10 +56,11 @@ impl Pipeline {
         clock: Clock,
         preparer: Preparer,
         delivery: Delivery,
+        reporter: Reporter,
     ) -> Self {
         let advance_max = (memory.part_max(Part::Pushes) / 8) as usize;
         let age_clock = AgeClock::new(Timestamp(clock.now_ns()));
-        Self { limits, memory, clock, age_clock, advance_max, workers, preparer, delivery }
+        Self { limits, memory, clock, age_clock, advance_max, reporter, workers, preparer, delivery }
     }
 
     /// Runs one push. `decode` parses the body, calls [`Preparer::prepare`], and returns the rows and the response that
@@ -81,13 +85,19 @@ impl Pipeline {
         });
         let (push, decoded) =
             decoding.await.map_err(|_| PushError::Unavailable("the push could not be decoded".into()))?;
-        let (prepared, response) = decoded?;
+        let outcome = match decoded {
+            Ok((prepared, response)) => self.store(&push, prepared).await.map(|()| response),
+            Err(error) => Err(error),
+        };
+        let Push { tally, sender, .. } = push;
+        tally.finish(outcome.as_ref().err(), |refusal, amount| self.reporter.record(&sender.tenant, (refusal, amount)));
+        outcome
+    }
+
+    async fn store(&self, push: &Push, prepared: Prepared) -> Result<(), PushError> {
         // Only the rows remain in memory. An ingester in the same process makes its own reservation.
         push.memory.settle(prepared.batches.iter().map(|placed| placed.batch.bytes().len()).sum());
-        if !prepared.batches.is_empty() {
-            self.delivery.deliver(&push.sender, &push.limits, prepared).await?;
-        }
-        Ok(response)
+        if prepared.batches.is_empty() { Ok(()) } else { self.delivery.deliver(push, prepared).await }
     }
 
     /// Waits for the requests to ingesters that have outlived their pushes.

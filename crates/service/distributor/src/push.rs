@@ -1,11 +1,13 @@
 //! One push while it is decoded: its `sender`, limits, time, body and memory reservation.
 //!
 //! `error` has the failures of a whole push, and `rejection` those of single lines. `excerpt` bounds the input that they quote.
+//! `tally` collects both for the record of refusals.
 
 mod error;
 pub(crate) mod excerpt;
 mod rejection;
 mod sender;
+mod tally;
 
 use std::sync::Arc;
 
@@ -13,12 +15,15 @@ use bytes::Bytes;
 use skald_http_formats::push::{Allowance, PushBodyError};
 use skald_limits::{Limits, RuleAction};
 use skald_model::Timestamp;
+pub(crate) use skald_usage::Reason;
 
 use self::excerpt::without_quoted;
 pub use self::sender::Sender;
 pub(crate) use self::{
     error::{BLOCKED, PushError, RejectedLines},
-    rejection::{Count, Reason, Rejection, Rejections},
+    rejection::{Count, Rejection, Rejections},
+    sender::client_and_agent,
+    tally::{AcceptedStream, Retry, Tally},
 };
 
 /// A received push, as its decoder sees it.
@@ -33,6 +38,7 @@ pub(crate) struct Push {
     body: Bytes,
     /// Memory reservation for everything that is made from the body.
     pub(crate) memory: Arc<Allowance>,
+    pub(crate) tally: Tally,
 }
 
 impl Push {
@@ -45,7 +51,8 @@ impl Push {
         memory: Arc<Allowance>,
     ) -> Self {
         let accepted = accepted_times(&limits, now, trusted);
-        Self { sender, limits, now, accepted, is_replayable: false, body, memory }
+        let tally = Tally::new(body.len() as u64);
+        Self { sender, limits, now, accepted, is_replayable: false, body, memory, tally }
     }
 
     /// Takes the body, so that a compressed one is freed after decompression.

@@ -1,25 +1,25 @@
 //! Reports rejected lines, records without a time and failed pushes to the operator, in the `metrics` and in the `rejection_log`.
+//! Tenants see them in the record of refusals, which has neither senders nor error texts.
 
 mod metrics;
 mod rejection_log;
 
 use std::{sync::Arc, time::Duration};
 
-use skald_http_formats::push::PushBodyError;
-use skald_model::Timestamp;
+use axum::http::request::Parts;
+use skald_model::{TenantId, Timestamp};
+use skald_server::DeniedPush;
+use skald_usage::{Amount, Meter, Refusal};
 
 pub(crate) use self::metrics::Metrics;
 use self::rejection_log::{RejectionLog, Summary};
 use crate::{
     push::{
-        Count, PushError, Reason, Rejections, Sender,
+        Count, PushError, Reason, Rejections, Sender, client_and_agent,
         excerpt::{shorten, without_quoted},
     },
     tenants::PerTenant,
 };
-
-/// Maximum size counted for one rejected body. Its length comes from the client and can be any number.
-const BODY_BYTES_MAX: u64 = 1 << 32;
 
 /// Minimum interval between a tenant's warnings about records without a time. For some senders these are normal.
 const UNDATED_INTERVAL: Duration = Duration::from_secs(600);
@@ -29,13 +29,45 @@ const UNDATED_INTERVAL: Duration = Duration::from_secs(600);
 pub(crate) struct Reporter {
     metrics: Arc<Metrics>,
     log: RejectionLog,
+    pub(crate) refusals: Arc<Meter>,
     /// The time of each tenant's last warning about records without a time.
     undated_warnings: Arc<PerTenant<Option<Timestamp>>>,
 }
 
 impl Reporter {
-    pub(crate) fn new(metrics: Arc<Metrics>) -> Self {
-        Self { metrics, log: RejectionLog::default(), undated_warnings: Arc::default() }
+    pub(crate) fn new(metrics: Arc<Metrics>, refusals: Arc<Meter>) -> Self {
+        Self { metrics, log: RejectionLog::default(), refusals, undated_warnings: Arc::default() }
+    }
+
+    /// Adds a row to the record of refusals.
+    pub(crate) fn record(&self, tenant: &TenantId, (refusal, amount): (Refusal, Amount)) {
+        self.refusals.refused(Some(tenant), refusal, amount);
+    }
+
+    /// Counts and logs a push that has no tenant to trust, by reason alone.
+    pub(crate) fn denied(&self, denied: DeniedPush, parts: &Parts) {
+        let reason = match denied {
+            DeniedPush::NoCredentials => Reason::NoCredentials,
+            DeniedPush::WrongCredentials => Reason::WrongCredentials,
+            DeniedPush::Unchecked => Reason::Unavailable,
+            DeniedPush::Forbidden => Reason::Forbidden,
+            DeniedPush::NoTenant => Reason::NoTenant,
+            DeniedPush::InvalidTenant => Reason::InvalidTenant,
+        };
+        self.metrics.denied(reason.name());
+        self.refusals.refused(
+            None,
+            Refusal::new(reason).retryable(denied == DeniedPush::Unchecked),
+            Amount::of_push(0),
+        );
+        let (client, user_agent) = client_and_agent(parts);
+        let error =
+            if denied == DeniedPush::Unchecked { "the credentials cannot be checked now" } else { reason.text() };
+        self.log.note(
+            None,
+            reason.name(),
+            Summary { pushes: 1, lines: 0, bytes: 0, client, user_agent, error: error.into() },
+        );
     }
 
     /// Counts rejected lines in the metrics and logs them.
@@ -53,7 +85,7 @@ impl Reporter {
                 _ => example.clone(),
             };
             self.metrics.discarded(&sender.tenant, reason.label(), *entries, *bytes);
-            self.log_rejection(sender, reason.log_label(), *entries, *bytes, &example);
+            self.log_rejection(sender, reason.name(), *entries, *bytes, &example);
         }
     }
 
@@ -77,21 +109,22 @@ impl Reporter {
 
     /// Logs a rejection.
     pub(crate) fn log_rejection(&self, sender: &Arc<Sender>, reason: &str, lines: u64, bytes: u64, error: &str) {
-        self.log.note(reason, Summary { pushes: 1, lines, bytes, sender: Arc::clone(sender), error: error.to_owned() });
+        let Sender { tenant, client, user_agent } = Sender::clone(sender);
+        self.log.note(
+            Some(tenant),
+            reason,
+            Summary { pushes: 1, lines, bytes, client, user_agent, error: error.into() },
+        );
     }
 
     /// Counts and logs a push that failed as a whole, either before parsing or through no fault of its lines. `bytes`
     /// is the size of the body, as far as it is known.
-    pub(crate) fn record_failure(&self, sender: &Arc<Sender>, bytes: u64, error: &PushError) {
-        let bytes = match error {
-            PushError::Body(PushBodyError::TooLarge { size, .. }) => *size,
-            _ => bytes,
-        };
-        let bytes = bytes.min(BODY_BYTES_MAX);
+    pub(crate) fn failure(&self, sender: &Arc<Sender>, bytes: u64, error: &PushError) {
+        let bytes = error.body_bytes(bytes);
         match error {
-            PushError::Body(error) => {
+            PushError::Body(cause) => {
                 // The error quotes the unreadable input, which may be a log line.
-                self.discard(sender, error.reason(), 1, bytes, &shorten(without_quoted(&error.to_string())));
+                self.discard(sender, error.reason().label(), 1, bytes, &shorten(without_quoted(&cause.to_string())));
             }
             // Agents retry these, so no line is discarded.
             PushError::Aborted(text) => self.log_rejection(sender, "broken_off", 0, bytes, text),

@@ -14,7 +14,9 @@ use skald_http_formats::push::{Allowance, Origin, PushBody, PushStream};
 use skald_ingestion::{Action, GrowthError, LineId, Repeats, Rule, Throttle, json_field};
 use skald_limits::Limits;
 use skald_model::Timestamp;
+use skald_usage::{Amount, Reason, Refusal};
 
+pub(crate) use self::edited::label_set;
 pub use self::trial::{Trial, TrialOutcome, TrialRow};
 use self::{edit::Written, edited::EditedStream};
 use crate::admission::{EntryRules, LevelDetector, timestamps};
@@ -26,6 +28,8 @@ pub(crate) struct RuleOutput<'a> {
     pub(crate) positions: Vec<Vec<u32>>,
     /// The effect of each rule.
     pub(crate) effects: Vec<Effect>,
+    /// The dropped lines by stream and rule.
+    pub(crate) drops: Vec<(Refusal, Amount)>,
 }
 
 impl RuleOutput<'_> {
@@ -64,18 +68,32 @@ pub(crate) fn apply<'a>(
     let (levels, written) = (LevelDetector::of_tenant(limits, body.origin), Written::new(growth_max, memory));
     let mut pass = Pass { origin: body.origin, limits, levels, throttle, repeats: Repeats::default(), written };
     let effects = vec![Effect::default(); rules.len()];
-    let mut out = RuleOutput { streams: Vec::new(), positions: Vec::new(), effects };
+    let mut out = RuleOutput { streams: Vec::new(), positions: Vec::new(), effects, drops: Vec::new() };
+    let mut dropped = Vec::new();
     for stream in &body.streams {
         let mut edited = EditedStream::new(stream, limits);
         for (rule, effect) in rules.iter().zip(&mut out.effects) {
             if edited.is_selectable() && rule.selector.matches_stream(&edited.labels) {
-                pass.apply(rule, &mut edited, effect)?;
+                let amount = pass.apply(rule, &mut edited, effect)?;
+                dropped.extend((amount.lines > 0).then_some((rule, amount)));
             }
         }
+        // Only now, because a later rule may replace a secret in the labels.
+        out.drops.extend(dropped.drain(..).map(|(rule, amount)| (refusal(rule, &edited), amount)));
         out.streams.push(edited.stream);
         out.positions.push(edited.positions);
     }
     Ok(out)
+}
+
+fn refusal(rule: &Rule, edited: &EditedStream<'_>) -> Refusal {
+    let reason = match rule.action {
+        Action::Sample(_) => Reason::RuleSample,
+        Action::Throttle { .. } => Reason::RuleThrottle,
+        _ => Reason::RuleDrop,
+    };
+    let refusal = if edited.has_labels() { Refusal::of_stream(reason, &edited.labels) } else { Refusal::new(reason) };
+    refusal.by_rule(&rule.name)
 }
 
 /// State shared by all streams of a push.
@@ -89,7 +107,13 @@ struct Pass<'p> {
 }
 
 impl Pass<'_> {
-    fn apply(&mut self, rule: &Rule, edited: &mut EditedStream<'_>, effect: &mut Effect) -> Result<(), GrowthError> {
+    /// Returns the lines that `rule` drops.
+    fn apply(
+        &mut self,
+        rule: &Rule,
+        edited: &mut EditedStream<'_>,
+        effect: &mut Effect,
+    ) -> Result<Amount, GrowthError> {
         let mut selected = self.select(rule, edited);
         match &rule.action {
             Action::Drop => {}
@@ -125,9 +149,10 @@ impl Pass<'_> {
             }
         }
         // The lines that are still selected are dropped.
-        effect.dropped_lines += selected.len() as u64;
-        effect.dropped_bytes += edited.remove(&selected);
-        Ok(())
+        let dropped = Amount::of_lines(selected.len() as u64, edited.remove(&selected));
+        effect.dropped_lines += dropped.lines;
+        effect.dropped_bytes += dropped.bytes;
+        Ok(dropped)
     }
 
     /// Returns the indexes of the entries that pass the rule's filters, in ascending order.

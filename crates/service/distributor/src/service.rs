@@ -8,8 +8,8 @@ use skald_ingestion::RingPosition;
 use skald_memory::Memory;
 use skald_ring::RingView;
 use skald_runtime::Clock;
-use skald_server::Workers;
-use skald_usage::Meter;
+use skald_server::{OnDeniedPush, Workers};
+use skald_usage::{Kind, Meter};
 use skald_wire::api::{ClientFactory, IngesterApi};
 
 use crate::{
@@ -69,7 +69,7 @@ impl Distributor {
     /// Creates a distributor, which is ready immediately.
     pub fn new(parts: DistributorParts<'_>) -> Arc<Self> {
         let metrics = Arc::new(Metrics::register(parts.registry, parts.replication_factor));
-        let reporter = Reporter::new(Arc::clone(&metrics));
+        let reporter = Reporter::new(Arc::clone(&metrics), Arc::new(Meter::of(Kind::Refusals, parts.memory.limit())));
         // Half of the pushes in flight are left for fresh lines.
         let catch_up = CatchUp::new(INFLIGHT_PUSHES_MAX / 2, &parts.memory, parts.clock.clone(), Arc::clone(&metrics));
         let catch_up = Arc::new(catch_up);
@@ -96,7 +96,8 @@ impl Distributor {
         let delivery = Delivery::new(parts.ingester_ring, catch_up, replicator, reporter.clone(), Arc::clone(&meter));
 
         let pipeline =
-            Arc::new(Pipeline::new(parts.limits, parts.memory, parts.workers, parts.clock, preparer, delivery));
+            Pipeline::new(parts.limits, parts.memory, parts.workers, parts.clock, preparer, delivery, reporter.clone());
+        let pipeline = Arc::new(pipeline);
         let inflight = metrics.inflight.clone();
         let receiver = Arc::new(Receiver::new(parts.body_bytes_max, inflight, Arc::clone(&pipeline), reporter.clone()));
         let documents =
@@ -112,6 +113,17 @@ impl Distributor {
     /// The meter of received bytes.
     pub fn meter(&self) -> Arc<Meter> {
         Arc::clone(&self.meter)
+    }
+
+    /// The meter of refused and dropped lines.
+    pub fn refusals(&self) -> Arc<Meter> {
+        Arc::clone(&self.reporter.refusals)
+    }
+
+    /// Returns the function that reports the pushes which the server does not pass on.
+    pub fn on_denied_push(&self) -> OnDeniedPush {
+        let reporter = self.reporter.clone();
+        Arc::new(move |denied, parts| reporter.denied(denied, parts))
     }
 
     /// The shares of global rate limits. They stay even unless [`Shares::run`] runs, and the peers can call them.

@@ -9,6 +9,7 @@ mod journal;
 mod large_batches;
 mod otlp_grpc;
 mod partial_success;
+mod refusals;
 mod retries;
 mod rules;
 mod shares;

@@ -11,7 +11,7 @@
 //! - `floors`: the oldest root that may serve a tenant.
 //! - `losses`, `fallback`, `reports`: what damage means for a query, the fallback to replicas, and its report to compactors.
 //! - `background`: gossip and probes.
-//! - `usage`: [`UsageService`], which stores the bytes that tenants send and read.
+//! - `usage`: [`UsageService`], which stores the bytes that tenants send and read, and the record of refusals.
 //! - `config`: [`GatewayConfig`].
 //!
 //! Each folded section has a small filter of its streams' labels, so a query for one pod among thousands gets only the

@@ -2,7 +2,10 @@
 //!
 //! A gateway writes increments of its own, and overwrites the last one while that is cheap. So writers never conflict,
 //! and a repeated write counts nothing twice. A compactor merges the increments of a day once it is over.
+//!
+//! `refusals` serves a second kind of table, which is stored in the same way.
 
+mod refusals;
 mod tables;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -16,9 +19,12 @@ use prometheus_client::{
 use skald_blob::{BlobError, BlobStore};
 use skald_catalog::keys;
 use skald_runtime::{Clock, blocking};
-use skald_usage::{DayObjects, Table};
+use skald_usage::{DayObjects, Kind, Table, first_day_of_refusals};
 use skald_wire::{RpcError, api::UsageApi, pb};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::{
+    sync::Semaphore,
+    time::{Instant, sleep, timeout},
+};
 use tokio_util::sync::CancellationToken;
 
 use crate::service::IndexGateway;
@@ -45,7 +51,10 @@ pub struct UsageService {
     gateway: Arc<IndexGateway>,
     store: Arc<dyn BlobStore>,
     clock: Clock,
-    tables: Arc<Mutex<DailyTables>>,
+    usage: Arc<Mutex<DailyTables>>,
+    refusals: Arc<Mutex<DailyTables>>,
+    refusal_bytes_max: usize,
+    refusal_reads: Semaphore,
     stored_bytes: TenantGauges,
 }
 
@@ -65,7 +74,10 @@ impl UsageService {
             store,
             clock,
             stored_bytes,
-            tables: Arc::new(Mutex::new(DailyTables::new(memory_limit))),
+            usage: Arc::new(Mutex::new(DailyTables::new(Kind::Usage, memory_limit))),
+            refusals: Arc::new(Mutex::new(DailyTables::new(Kind::Refusals, memory_limit))),
+            refusal_bytes_max: Kind::Refusals.table_bytes_max(memory_limit),
+            refusal_reads: Semaphore::new(refusals::READS_MAX),
         })
     }
 
@@ -81,7 +93,8 @@ impl UsageService {
         };
         shutdown.run_until_cancelled(futures::future::join(saving, self.measure())).await;
         let closing = async {
-            self.with_tables(DailyTables::close).await?;
+            self.with_tables(Kind::Usage, DailyTables::close).await?;
+            self.with_tables(Kind::Refusals, DailyTables::close).await?;
             self.save().await
         };
         if !matches!(timeout(LAST_SAVE_TIMEOUT, closing).await, Ok(Ok(()))) {
@@ -107,10 +120,17 @@ impl UsageService {
     }
 
     async fn save(&self) -> Result<(), RpcError> {
-        for unsaved in self.with_tables(DailyTables::begin_save).await? {
-            let key = keys::usage_key(unsaved.day, unsaved.id);
+        let first_day = first_day_of_refusals(self.clock.now_ns());
+        self.with_tables(Kind::Refusals, move |tables| tables.forget_before(first_day)).await?;
+        let usage = self.save_kind(Kind::Usage, keys::usage_key).await;
+        usage.and(self.save_kind(Kind::Refusals, keys::refusals_key).await)
+    }
+
+    async fn save_kind(&self, kind: Kind, key_of: fn(u32, u64) -> String) -> Result<(), RpcError> {
+        for unsaved in self.with_tables(kind, DailyTables::begin_save).await? {
+            let key = key_of(unsaved.day, unsaved.id);
             self.store.put(&key, unsaved.encoded.into()).await.map_err(unavailable)?;
-            self.with_tables(move |tables| tables.mark_saved(unsaved.day, unsaved.batches)).await?;
+            self.with_tables(kind, move |tables| tables.mark_saved(unsaved.day, unsaved.batches)).await?;
         }
         Ok(())
     }
@@ -118,10 +138,14 @@ impl UsageService {
     /// Runs `work` on the blocking pool, because a table may have many megabytes.
     async fn with_tables<T: Send + 'static>(
         &self,
+        kind: Kind,
         work: impl FnOnce(&mut DailyTables) -> T + Send + 'static,
     ) -> Result<T, RpcError> {
-        let tables = Arc::clone(&self.tables);
-        blocking(move || work(&mut tables.lock())).await.map_err(|error| RpcError::Internal(error.to_string()))
+        let tables = Arc::clone(match kind {
+            Kind::Usage => &self.usage,
+            Kind::Refusals => &self.refusals,
+        });
+        on_blocking_pool(move || work(&mut tables.lock())).await
     }
 }
 
@@ -133,11 +157,13 @@ impl UsageApi for UsageService {
 
     async fn record(&self, batch: pb::UsageBatch) -> Result<(), RpcError> {
         let now_ns = self.clock.now_ns();
-        self.with_tables(move |tables| tables.record(&batch, now_ns)).await?
+        let pb::UsageBatch { id, table, refusals } = batch;
+        let (kind, encoded) = if refusals.is_empty() { (Kind::Usage, table) } else { (Kind::Refusals, refusals) };
+        self.with_tables(kind, move |tables| tables.record(id, &encoded, now_ns)).await?
     }
 
     async fn list(&self, days: pb::UsageDays) -> Result<Vec<pb::UsageObject>, RpcError> {
-        let mut found: BTreeSet<(u32, u64)> = self.with_tables(|tables| tables.objects()).await?;
+        let mut found: BTreeSet<(u32, u64)> = self.with_tables(Kind::Usage, |tables| tables.objects()).await?;
         let mut after = days.first.checked_sub(1).map(|day| keys::usage_key(day, u64::MAX));
         loop {
             let listed = self.store.list(keys::USAGE_PREFIX, after.as_deref(), KEYS_PER_LIST).await;
@@ -161,12 +187,20 @@ impl UsageApi for UsageService {
     }
 
     async fn read(&self, object: pb::UsageObject) -> Result<pb::UsageTable, RpcError> {
-        let encoded = match self.with_tables(move |tables| tables.encoded(object.day, object.id)).await? {
+        let encoded = match self.with_tables(Kind::Usage, move |tables| tables.encoded(object.day, object.id)).await? {
             Some(encoded) => encoded.into(),
             None => self.store.get(&keys::usage_key(object.day, object.id)).await.map_err(unavailable)?,
         };
         Ok(pb::UsageTable { encoded })
     }
+
+    async fn refusals(&self, request: pb::RefusalsRequest) -> Result<pb::RefusalTables, RpcError> {
+        self.read_refusals(request.tenants).await
+    }
+}
+
+async fn on_blocking_pool<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, RpcError> {
+    blocking(work).await.map_err(|error| RpcError::Internal(error.to_string()))
 }
 
 fn unavailable(error: BlobError) -> RpcError {

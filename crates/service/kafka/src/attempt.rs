@@ -47,7 +47,7 @@ impl Outcome {
 #[derive(Default)]
 struct Mapped {
     tenants: HashMap<TenantId, Vec<Entry>>,
-    skipped: Vec<(i64, Skip)>,
+    skipped: Vec<(i64, Option<TenantId>, Skip)>,
 }
 
 /// The first record of a tenant that is not stored, and the reason.
@@ -88,8 +88,8 @@ pub(crate) async fn run(
     }
     stored_below.retain(|_, below| *below > next);
     // The later ones are read again, and counted then.
-    for (offset, reason) in skipped.into_iter().filter(|&(offset, _)| offset < next) {
-        skip(&shared, &mapping, offset, &reason);
+    for (offset, tenant, reason) in skipped.into_iter().filter(|&(offset, ..)| offset < next) {
+        skip(&shared, &mapping, tenant.as_ref(), offset, &reason);
     }
     Outcome { next, stored_below, error }
 }
@@ -99,7 +99,7 @@ fn map(mapping: &Mapping, records: Vec<Record>, now: Timestamp, body_bytes_max: 
     for record in &records {
         match mapping.entry(record, now, body_bytes_max) {
             Ok((tenant, entry)) => mapped.tenants.entry(tenant).or_default().push(entry),
-            Err(reason) => mapped.skipped.push((record.offset, reason)),
+            Err(reason) => mapped.skipped.push((record.offset, mapping.tenant_of_skipped(record), reason)),
         }
     }
     mapped
@@ -119,11 +119,13 @@ async fn push(shared: &Shared, tenant: &TenantId, batch: Batch, deadline: Instan
                 // The series exists before the first loss, so that `increase()` can see it.
                 shared.metrics.records(&mapping.topic, "expired", 0);
                 shared.metrics.records(&mapping.topic, "processed", part.entries().len() - unreadable.len());
-                unreadable.into_iter().for_each(|offset| skip(shared, mapping, offset, &Skip::Unreadable));
+                unreadable
+                    .into_iter()
+                    .for_each(|offset| skip(shared, mapping, Some(tenant), offset, &Skip::Unreadable));
             }
             Err(IngestError::TooLarge(text)) => match part.split() {
                 Some((first, second)) => parts.extend([second, first]),
-                None => skip(shared, mapping, offset, &Skip::TooLarge(text)),
+                None => skip(shared, mapping, Some(tenant), offset, &Skip::TooLarge(text)),
             },
             Err(IngestError::Retryable(error)) => return Err(Failure { offset, error }),
         }
@@ -132,9 +134,10 @@ async fn push(shared: &Shared, tenant: &TenantId, batch: Batch, deadline: Instan
 }
 
 /// Counts and logs a record that can never be stored.
-fn skip(shared: &Shared, mapping: &Mapping, offset: i64, reason: &Skip) {
+fn skip(shared: &Shared, mapping: &Mapping, tenant: Option<&TenantId>, offset: i64, reason: &Skip) {
     let Mapping { topic, partition, .. } = mapping;
     shared.metrics.records(topic, reason.label(), 1);
+    shared.sink.skipped(tenant, reason);
     // Tombstones are a normal part of compacted topics.
     if *reason != Skip::Tombstone {
         let kind = format_args!("{} {topic}", reason.label());

@@ -38,6 +38,7 @@ use tokio::{sync::watch, time::timeout};
 
 use crate::{consumer::Context, shared::Shared};
 pub use crate::{
+    mapping::Skip,
     properties::{SettingError, verify},
     shared::{KafkaParts, Sink},
 };

@@ -61,15 +61,20 @@ pub(crate) enum Content {
 
 /// Reason why a record can never be stored. The texts do not quote the record, whose content may be confidential.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Skip {
+pub enum Skip {
+    /// A normal part of compacted topics.
     #[error("it has no value")]
     Tombstone,
+    /// Not of the topic's format.
     #[error("its value does not have the topic's format")]
     Unreadable,
+    /// Above a limit on size or memory.
     #[error("{0}")]
     TooLarge(String),
+    /// Without a tenant.
     #[error("tenant_from finds no tenant in it, and the topic has no tenant")]
     NoTenant,
+    /// With an invalid tenant.
     #[error("tenant_from finds an invalid tenant ID in it")]
     InvalidTenant,
 }
@@ -201,6 +206,14 @@ impl Mapping {
             value: message.payload().map(Bytes::copy_from_slice),
             key,
             headers,
+        }
+    }
+
+    /// Returns the tenant of a record that has no entry, unless its value would have to be read for that.
+    pub(crate) fn tenant_of_skipped(&self, record: &Record) -> Option<TenantId> {
+        match self.tenant.part {
+            Some(Source::Field(_)) => None,
+            _ => TenantId::new(self.tenant.apply(record, &[])).ok(),
         }
     }
 

@@ -11,7 +11,7 @@ use skald_model::TenantId;
 use skald_runtime::Clock;
 use tokio::runtime::Handle;
 
-use crate::{error_log::ErrorLog, metrics::Metrics};
+use crate::{error_log::ErrorLog, mapping::Skip, metrics::Metrics};
 
 /// The destination of records.
 #[async_trait]
@@ -19,6 +19,9 @@ pub trait Sink: Send + Sync + 'static {
     /// Stores `records`, which come from `topic`. Success means that each line is durable or was rejected permanently.
     /// After an error or a cancellation, any of the lines may have been stored.
     async fn ingest(&self, tenant: &TenantId, topic: &str, records: Arc<dyn Records>) -> Result<(), IngestError>;
+
+    /// Notes a record that can never be stored, with its `tenant` if that is known.
+    fn skipped(&self, tenant: Option<&TenantId>, reason: &Skip);
 }
 
 /// Dependencies of a consumer.

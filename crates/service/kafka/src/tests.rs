@@ -28,7 +28,7 @@ use skald_model::{Labels, TenantId, Timestamp};
 use skald_runtime::Clock;
 use tokio::time::{Instant, sleep};
 
-use crate::{KafkaConsumer, KafkaParts, Sink};
+use crate::{KafkaConsumer, KafkaParts, Sink, Skip};
 
 /// Timeout of every wait. Waits take seconds unless something is broken.
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -55,10 +55,15 @@ struct Store {
     limited: Mutex<HashSet<&'static str>>,
     stalled: Mutex<HashSet<&'static str>>,
     burst_bytes: Option<usize>,
+    skipped: Mutex<Vec<(Option<TenantId>, &'static str)>>,
 }
 
 #[async_trait]
 impl Sink for Store {
+    fn skipped(&self, tenant: Option<&TenantId>, reason: &Skip) {
+        self.skipped.lock().push((tenant.cloned(), reason.label()));
+    }
+
     async fn ingest(&self, tenant: &TenantId, _: &str, records: Arc<dyn Records>) -> Result<(), IngestError> {
         until("the stall ends", || !self.stalled.lock().contains(tenant.as_str())).await;
         if self.limited.lock().contains(tenant.as_str()) {

@@ -9,6 +9,7 @@ mod metadata_hint;
 mod metadata_values;
 mod patterns;
 mod reasons;
+mod refusals;
 mod streams;
 mod survey;
 mod usage;
@@ -20,6 +21,7 @@ pub(crate) use metadata_hint::MetadataHint;
 pub(crate) use metadata_values::list_values_in_lines;
 pub(crate) use patterns::{PatternSeries, Patterns, costly_patterns, find_patterns};
 pub(crate) use reasons::Inquiry;
+pub(crate) use refusals::{RefusalsRequest, report_refusals};
 pub(crate) use streams::{
     StreamSizes, count_index_stats, list_all_values, list_labels, list_labels_or_metadata, list_streams,
 };

@@ -6,7 +6,7 @@
 //! The modules follow the path of a request. Each uses only those further down, and `service` assembles them:
 //!
 //! 1. `http` has the routes, the endpoints and the bodies of responses.
-//! 2. `explore` finds labels, fields, patterns, contrasts, volumes and usage, and the reasons for an empty result.
+//! 2. `explore` finds labels, fields, patterns, contrasts, volumes, usage and refusals, and the reasons for an empty result.
 //! 3. `inner_query` replaces the inner queries of `in` with their values.
 //! 4. `log_query` and `metric_query` run LogQL. `engine` holds what queries share.
 //! 5. `results_cache` keeps the steps of metric queries, and decides whether they are still valid.

@@ -7,6 +7,7 @@
 //! log/<writer>/<seq, 20 digits>         flushed object `seq` of a writer, or the SEAL that ends its log
 //! losses/<hash, 32 hex>                 loss record, keyed by its subject
 //! usage/<day, 6 digits>/<id, 16 hex>    bytes received and read, in increments or merged
+//! refusals/<day>/<id>                   refused and dropped lines of today and yesterday, numbered like usage
 //! cat/<shard>/r/<!generation, 16 hex>   shard root; complemented, so that the newest is listed first
 //! cat/<shard>/p/<hash, 32 hex>          immutable page of entries, keyed by its content
 //! deletes/<id, 16 hex>.<event>          lasting record of a delete request
@@ -119,8 +120,25 @@ pub fn usage_key(day: u32, id: u64) -> String {
 
 /// Parses the output of [`usage_key`]. Returns `None` for any other key.
 pub fn parse_usage_key(key: &str) -> Option<(u32, u64)> {
-    let (day, id) = key.strip_prefix(USAGE_PREFIX)?.split_once('/')?;
-    day.parse().ok().zip(u64::from_str_radix(id, 16).ok()).filter(|&(day, id)| usage_key(day, id) == key)
+    day_and_id(key.strip_prefix(USAGE_PREFIX)?).filter(|&(day, id)| usage_key(day, id) == key)
+}
+
+/// Prefix of the tables of refusals.
+pub const REFUSALS_PREFIX: &str = "refusals/";
+
+/// Key of the table of refusals `id` of a `day` since the epoch.
+pub fn refusals_key(day: u32, id: u64) -> String {
+    format!("{REFUSALS_PREFIX}{day:06}/{id:016x}")
+}
+
+/// Parses the output of [`refusals_key`]. Returns `None` for any other key.
+pub fn parse_refusals_key(key: &str) -> Option<(u32, u64)> {
+    day_and_id(key.strip_prefix(REFUSALS_PREFIX)?).filter(|&(day, id)| refusals_key(day, id) == key)
+}
+
+fn day_and_id(text: &str) -> Option<(u32, u64)> {
+    let (day, id) = text.split_once('/')?;
+    day.parse().ok().zip(u64::from_str_radix(id, 16).ok())
 }
 
 /// Prefix of the roots of `shard`.

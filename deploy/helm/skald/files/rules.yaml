@@ -142,6 +142,36 @@ groups:
           summary: '{{ printf "%.0f" $value }} lines a second of {{ $labels.tenant }} are refused: {{ $labels.reason }}'
           description: 'A limit of the tenant, or lines that break the rules. The agents see the reason too.'
           runbook: docs/runbooks.md#skaldlinesdiscarded
+      # The least rate leaves out a scanner on a route that nobody else uses. Over gRPC, a 429 is Unavailable.
+      - alert: SkaldPushesRefused
+        expr: |
+          100 * (sum by (namespace, job, route) (rate(loki_request_duration_seconds_count{
+              route=~"loki_api_v1_push|api_prom_push|otlp_v1_logs|insert_.+|elasticsearch.*|.+LogsService.Export",
+              status_code=~"40[013]|41[35]|42[29]|InvalidArgument|Unauthenticated|PermissionDenied|ResourceExhausted|Unavailable"
+            }[5m])) > 0.05)
+            / sum by (namespace, job, route) (rate(loki_request_duration_seconds_count[5m])) > 10
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ printf "%.0f" $value }} % of the pushes to {{ $labels.route }} are refused, wholly or in part'
+          description: 'Agents drop most such lines. /status has the reasons and their remedies, and the log of the distributors names the senders.'
+          runbook: docs/runbooks.md#skaldpushesrefused
+  # This rule reads 36 hours of samples, so it runs less often.
+  - name: skald-tenants
+    interval: 5m
+    rules:
+      # Steady means lines in all 96 quarter hours of a day, which has ended within the last 12 hours.
+      - alert: SkaldTenantSilent
+        expr: |
+          max_over_time(count_over_time(
+            (sum by (namespace, tenant) (rate(loki_distributor_lines_received_total[15m])) > 0)[1d:15m])[12h:15m]) >= 96
+            unless sum by (namespace, tenant) (rate(loki_distributor_lines_received_total[30m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'No line of {{ $labels.tenant }} is accepted, after a day of steady sending'
+          description: 'Look for refusals on /status. If there are none, its agents have stopped or cannot reach Skald.'
+          runbook: docs/runbooks.md#skaldtenantsilent
   - name: skald-sources
     rules:
       - alert: SkaldSyslogMessagesDropped

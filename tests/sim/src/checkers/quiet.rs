@@ -11,9 +11,9 @@ use crate::settings::{COMPACTORS, GC_INTERVAL};
 /// LISTs of one start: the newest root, the writers, the logs, and without a root the folded objects.
 const LISTS_PER_START: u64 = 4;
 
-/// LISTs of one garbage collection: the roots, the pages and three days of packs, two days for healing, and the writers
-/// for retired logs.
-const LISTS_PER_ROUND: u64 = 8;
+/// LISTs of one garbage collection: the roots, the pages and three days of packs, two days for healing, the writers
+/// for retired logs, and the refusals.
+const LISTS_PER_ROUND: u64 = 9;
 
 /// Observations at the end of a history.
 #[derive(Default)]

@@ -410,7 +410,7 @@ paths:
       x-roles: [query-frontend]
       x-form: true
       parameters: [{$ref: "#/components/parameters/query"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/noOptimizations"}]
-      responses: {"200": {description: "`data` lists the reasons, each with a `message`, a `kind` (`no_lines`, `no_field`, `no_value` or `no_match`) and the `field`, if it is about one. `timestamp` is that of a line outside the range. If a similar query finds lines, `suggestion` has that `query`, and its plain `search` if it has no further stages.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      responses: {"200": {description: "`data` lists the reasons, each with a `message`, a `kind` (`no_lines`, `no_field`, `no_value`, `no_match` or `refused`) and the `field`, if it is about one. `timestamp` is that of a line outside the range. If a similar query finds lines, `suggestion` has that `query`, and its plain `search` if it has no further stages.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"} | search "stauts:500"'}, status: 200}]
   /loki/api/v1/query:
     x-needs: query
@@ -599,6 +599,17 @@ paths:
         - {$ref: "#/components/parameters/noOptimizations"}
       responses: {"200": {description: "The numbers of `selected` and `baseline` lines and of compared `fields`, the `skipped` fields, and `values`, each with `field`, `value`, `selected`, `baseline`, `selected_share`, `baseline_share` and the `filter` that selects its lines. With `against=services`, also the `services`. `sampled` is `true` if a sample has chosen the values.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"}', where: 'status>=500'}, status: 200}, {params: {query: '{app="web"}', against: 1d}, status: 200}, {params: {query: '{app="web"} |= "500"', against: services, order: causes}, status: 200}]
+  /loki/api/v1/refusals:
+    x-needs: query
+    get:
+      tags: [Labels and fields]
+      summary: Report refused and dropped lines, by stream, reason and hour
+      description: The range is one of arrival. It is widened to whole hours, and reaches back to the start of yesterday in UTC.
+      x-roles: [query-frontend]
+      x-form: true
+      parameters: [{$ref: "#/components/parameters/selector"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/largest"}]
+      responses: {"200": {description: "`reasons`, each with its `reason`, a `message` with the remedy, `lines`, `bytes`, and `pushes` whose lines were not read. With `retryable`, these count attempts. `rows` have the same by `tenant`, `labels` and `rule`, with `hours` as `[start, lines, pushes, bytes]`; further rows are `omitted`. `unattributed` is like `reasons`, for refusals that lack the labels which the selector tests.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      x-examples: [{params: {query: '{app="web"}', since: 24h}, status: 200}]
   /loki/api/v1/usage:
     x-needs: query
     get:
@@ -1045,6 +1056,15 @@ paths:
       requestBody: {required: true, content: {application/x-www-form-urlencoded: {schema: {type: object, properties: {cancel: {type: integer, description: "The query's `id`."}}}}}}
       responses: {"303": {description: "Cancelled. Redirects to the page."}, "404": {description: "The query has already finished."}}
       x-examples: [{type: application/x-www-form-urlencoded, body: cancel=1, status: 404}]
+  /tenants/refusals:
+    x-needs: operate
+    get:
+      tags: [Cluster operations]
+      summary: Report refused and dropped lines, for all tenants
+      x-roles: [query-frontend]
+      parameters: [{$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/largest"}]
+      responses: {"200": {description: "As for `/loki/api/v1/refusals`, without labels. Pushes that were refused for their credentials or tenant have an empty `tenant`.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      x-examples: [{params: {since: 24h}, status: 200}]
   /tenants/usage:
     x-needs: operate
     get:

@@ -19,6 +19,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let distributor = get_or_start(process).await?;
     process.route(distributor.router());
     process.mount.external_grpc = distributor.grpc_router();
+    process.mount.on_denied_push = Some(distributor.on_denied_push());
     // Drain steps run in reverse order, so the listeners drain while the distributor still stores lines.
     super::syslog::assemble(process, &distributor).await
 }
@@ -65,6 +66,7 @@ pub(super) async fn get_or_start(process: &mut Process) -> Result<Arc<Distributo
     distributor.add_time_witness(Arc::new(move || witnessed.get()?()));
     share_limits(process, distributor.shares());
     usage::report(process, distributor.meter());
+    usage::report(process, distributor.refusals());
     let drained = Arc::clone(&distributor);
     process.lifecycle.add_drain_step("distributor", move || async move { drained.shutdown().await });
     process.distributor = Some(distributor.clone());

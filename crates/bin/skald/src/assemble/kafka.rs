@@ -7,9 +7,10 @@ use async_trait::async_trait;
 use skald_config::Config;
 use skald_distributor::{Distributor, Sender};
 use skald_http_formats::push::{IngestError, Records};
-use skald_kafka::{KafkaConsumer, KafkaParts, Sink};
+use skald_kafka::{KafkaConsumer, KafkaParts, Sink, Skip};
 use skald_model::TenantId;
 use skald_server::NO_AUTH_TENANT;
+use skald_usage::{Amount, Reason, Refusal};
 
 use crate::process::Process;
 
@@ -46,5 +47,16 @@ impl Sink for DistributorSink {
         let sender =
             Sender { tenant: tenant.clone(), client: format!("topic {topic}"), user_agent: "kafka".to_owned() };
         self.0.ingest(Arc::new(sender), records).await
+    }
+
+    fn skipped(&self, tenant: Option<&TenantId>, skip: &Skip) {
+        let reason = match skip {
+            Skip::Tombstone => return,
+            Skip::Unreadable => Reason::Unreadable,
+            Skip::TooLarge(_) => Reason::PushTooLarge,
+            Skip::NoTenant => Reason::NoTenant,
+            Skip::InvalidTenant => Reason::InvalidTenant,
+        };
+        self.0.refusals().refused(tenant, Refusal::new(reason), Amount::of_lines(1, 0));
     }
 }

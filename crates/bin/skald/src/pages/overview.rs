@@ -6,11 +6,16 @@ use skald_config::{Backend, Config, Role};
 use skald_server::{Markup, Metrics};
 use skald_wire::pb::TenantStored;
 
-use super::figures::{size, sums_by};
+use super::{
+    figures::{size, sums_by},
+    refusals,
+};
 use crate::{installation::SLOW_BUILD, process::StatusRow, shared::Shared};
 
 pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>, of_roles: Vec<StatusRow>) -> Markup {
-    let stored = crate::all_tenants::stored(&shared, &Default::default()).await;
+    let need = Default::default();
+    let (stored, refusals) =
+        tokio::join!(crate::all_tenants::stored(&shared, &need), refusals::render(Arc::clone(&shared)));
     let rows = skald_runtime::blocking(move || {
         let (config, metrics) = (&shared.config, metrics.encode());
         let mut rows = vec![("Health", health(&shared))];
@@ -24,12 +29,13 @@ pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>, of_roles: Vec<
         }
         rows.push(("Retention", retention(config, &metrics)));
         rows.push(("Oldest line", stored.map_or_else(|reason| format!("Unknown: {reason}"), |all| oldest(&all))));
-        rows.push(("Refused lines", refused(config, &metrics)));
+        rows.push(("Refused here", refused(config, &metrics)));
         rows.extend(SLOW_BUILD.map(|warning| ("Build", warning.to_owned())));
         rows
     });
     let rows = rows.await.unwrap_or_default().into_iter();
-    Markup::table(&[], rows.map(|(name, text)| Markup::row(None, [Markup::text(name), Markup::text(text)])))
+    let rows = rows.map(|(name, text)| Markup::row(None, [Markup::text(name), Markup::text(text)]));
+    Markup::from_iter([Markup::table(&[], rows), refusals])
 }
 
 fn health(shared: &Shared) -> String {
@@ -99,9 +105,9 @@ fn refused(config: &Config, metrics: &str) -> String {
     if !config.roles().contains(&Role::Distributor) {
         return "This process takes no pushes. Each distributor shows its own.".to_owned();
     }
-    let counts =
-        sums_by(metrics, "loki_discarded_samples_total", "reason").into_iter().filter(|(_, lines)| *lines > 0.0);
-    let counts: Vec<String> = counts.map(|(reason, lines)| format!("{reason}: {lines}")).collect();
+    let counts = ["loki_discarded_samples_total", "skald_distributor_denied_pushes_total"].into_iter();
+    let counts = counts.flat_map(|metric| sums_by(metrics, metric, "reason")).filter(|(_, count)| *count > 0.0);
+    let counts: Vec<String> = counts.map(|(reason, count)| format!("{reason}: {count}")).collect();
     match counts.is_empty() {
         true => "None at this process.".to_owned(),
         false => format!("{}. The log of this process names the senders.", counts.join(", ")),

@@ -136,6 +136,22 @@ pub(crate) struct UsageArgs {
 }
 
 #[derive(Debug, Args)]
+#[command(mut_arg("since", |since| since.default_value("24h")))]
+pub(crate) struct RefusalsArgs {
+    /// For example '{namespace="shop"}' [default: all streams]
+    pub(crate) selector: Option<String>,
+    /// Show every tenant, without labels, and the pushes that were refused for their credentials or tenant. Needs the
+    /// permission `operate`
+    #[arg(long, conflicts_with = "selector")]
+    pub(crate) all_tenants: bool,
+    /// Maximum number of rows, largest first
+    #[arg(long, value_name = "N", default_value_t = 30)]
+    pub(crate) limit: u64,
+    #[command(flatten)]
+    pub(crate) range: RangeArgs,
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct FormatArgs {
     /// The query; - for stdin
     #[arg(default_value = "-")]

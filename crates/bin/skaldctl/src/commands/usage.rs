@@ -54,7 +54,7 @@ pub(crate) async fn run(session: &Session, args: &UsageArgs) -> anyhow::Result<(
 }
 
 /// Prints `items` as JSON lines if that is the output mode, and `text` otherwise.
-fn print(session: &Session, items: &[impl Serialize], text: &str) -> anyhow::Result<()> {
+pub(super) fn print(session: &Session, items: &[impl Serialize], text: &str) -> anyhow::Result<()> {
     if session.mode != Mode::Jsonl {
         terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
         return Ok(());

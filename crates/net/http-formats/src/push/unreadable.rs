@@ -28,9 +28,6 @@ pub(super) struct Unreadable {
 }
 
 impl UnreadableEntries {
-    /// The rejection reason, as a label for metrics and logs.
-    pub const REASON: &'static str = "unreadable_entry";
-
     /// Records `entries` unreadable entries at the given path.
     pub(super) fn add(&mut self, entries: u64, path: impl FnOnce() -> String, unreadable: &Unreadable) {
         self.entries += entries;

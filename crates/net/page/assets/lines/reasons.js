@@ -6,8 +6,9 @@ import { isPlain, withWords } from '../query/words.js';
 import { el, show } from '../shell/dom.js';
 import { now } from '../time/now.js';
 import { lengthOf } from '../time/time.js';
+import { refusalsLink } from '../views/refusals.js';
 
-/** @typedef {{ message: string, timestamp?: string, suggestion?: { query: string, search?: string } }} Reason */
+/** @typedef {{ kind: string, message: string, timestamp?: string, suggestion?: { query: string, search?: string } }} Reason */
 
 /** Finding the reasons runs parts of the query again. After a slower query than this, it takes a click. */
 const CHEAP_MS = 3000;
@@ -37,7 +38,8 @@ export function reasons(query, span, tookMs, signal, actions) {
     if (actions && elsewhere)
       button.push(' ', el('button', { onclick: () => actions.setRange(dayUpTo(elsewhere)) }, 'Go there'));
     else if (actions && !suggestion) button.push(' ', widener(span, actions));
-    show(root, found.map(({ message }) => message).join(' '), ...button);
+    const link = found.some(({ kind }) => kind === 'refused') ? [' ', refusalsLink(parameters.query)] : [];
+    show(root, found.map(({ message }) => message).join(' '), ...link, ...button);
   };
   if (tookMs < CHEAP_MS) load();
   else show(root, el('button', { onclick: load }, 'Find out why'));

@@ -6,7 +6,7 @@
  * @property {string} stages LogQL that follows a plain search
  * @property {string} from
  * @property {string} to
- * @property {import('../charts/metric.js').View | 'patterns' | 'usage' | 'rules'} view
+ * @property {import('../charts/metric.js').View | 'patterns' | 'usage' | 'refusals' | 'rules'} view
  * @property {string} by the label by which usage is grouped
  * @property {boolean} live
  * @property {string} columns the fields of the table, with commas between them; empty for whole lines
@@ -36,7 +36,7 @@ const DEFAULTS = {
 };
 
 /** @type {State['view'][]} */
-const VIEWS = ['bars', 'table', 'patterns', 'usage', 'rules'];
+const VIEWS = ['bars', 'table', 'patterns', 'usage', 'refusals', 'rules'];
 
 /** The choices for `refresh`. */
 export const REFRESH_SECONDS = ['5', '30', '60', '300'];

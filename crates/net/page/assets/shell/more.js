@@ -1,6 +1,7 @@
 // The menu with browser settings, links to other pages and keyboard shortcuts.
 
 import { rulesLink } from '../alerts/ruler.js';
+import { refusalsLink } from '../views/refusals.js';
 import { usageLink } from '../views/usage.js';
 import { el } from './dom.js';
 import { popup } from './popup.js';
@@ -82,6 +83,7 @@ export function more(button, run) {
       who,
       el('p', null, rulesLink()),
       el('p', null, usageLink()),
+      el('p', null, refusalsLink()),
       el('p', null, el('a', { href: 'status' }, 'Status of this server')),
       el('dl', { class: 'keys' }, ...KEYS.flatMap(([key, what]) => [el('dt', null, key), el('dd', null, what)])),
     ];

@@ -15,6 +15,7 @@ import { settings } from '../shell/settings.js';
 import { now } from '../time/now.js';
 import { writeTime } from '../time/time.js';
 import { address, command, lokiNotices, shellWord, skaldctl } from './notices.js';
+import { refusalNotes, refusalsLink } from './refusals.js';
 import { failingServices } from './trouble.js';
 import { usageLink } from './usage.js';
 
@@ -121,18 +122,20 @@ export async function start(root, span, actions, signal) {
     isNew && exampleOffer(actions.go, signal).element,
     el('p', null, rulesLink()),
     el('p', null, usageLink()),
+    el('p', null, refusalsLink()),
     ...findings,
   );
 }
 
 /** @param {HTMLElement} root @param {Span} span @param {HTMLElement[]} findings @param {Parameters<typeof start>[2]} actions @param {AbortSignal} signal */
 async function nothing(root, span, findings, actions, signal) {
-  const elsewhere = await lineOutside(span, signal);
+  const refused = el('div');
+  const elsewhere = await lineOutside(span, refused, signal);
   if (elsewhere) {
     const day = dayUpTo(elsewhere);
     const text = el('p', null, `There are some in the day up to ${writeTime(Number(day.to))}.`);
     const widen = el('button', { class: 'main', onclick: () => actions.go(day) }, 'Go there');
-    return show(root, el('h2', null, 'No lines in this time range'), text, widen, ...findings);
+    return show(root, el('h2', null, 'No lines in this time range'), refused, text, widen, ...findings);
   }
   const tenant = settings.tenant && ` -H ${shellWord(`X-Scope-OrgID: ${settings.tenant}`)}`;
   const line = `curl ${address}/loki/api/v1/push -H 'Content-Type: application/json'${tenant} \\\n  -d '{"streams":[{"stream":{"app":"hello"},"values":[["'$(date +%s%N)'","level=info msg=\\"hello, skald\\""]]}]}'`;
@@ -142,6 +145,7 @@ async function nothing(root, span, findings, actions, signal) {
   show(
     root,
     el('h2', null, 'No lines yet'),
+    refused,
     ...findings,
     example.element,
     el('p', null, 'Or push your own. They appear here by themselves.'),
@@ -159,7 +163,7 @@ async function nothing(root, span, findings, actions, signal) {
     const recent = { from: span.from, to: now() };
     const [labels, other] = await Promise.all([
       labelNames(recent, undefined, signal).catch(() => []),
-      lineOutside(recent, signal),
+      lineOutside(recent, refused, signal),
     ]);
     // The example's lines open their own search. If only some were accepted, the reason must stay in view.
     if ((labels.length || other) && !signal.aborted && !example.wasClicked()) return actions.again();
@@ -188,10 +192,11 @@ function exampleOffer(go, signal) {
   return { element: el('div', null, el('p', null, text), button, problem), wasClicked: () => wasClicked };
 }
 
-/** Returns the time of a line outside an empty range. @param {Span} span @param {AbortSignal} signal @returns {Promise<string | undefined>} */
-async function lineOutside(span, signal) {
+/** Returns the time of a line outside an empty range, and shows refusals. @param {Span} span @param {HTMLElement} refused @param {AbortSignal} signal @returns {Promise<string | undefined>} */
+async function lineOutside(span, refused, signal) {
   const parameters = { query: '{service_name=~".+"}', ...within(span) };
   // The tenant's limits may refuse so wide a selector.
   const { data } = await ask('loki/api/v1/search/reasons', parameters, signal).catch(() => ({ data: [] }));
-  return data[0]?.timestamp;
+  show(refused, ...refusalNotes(data));
+  return data.find((/** @type {{ timestamp?: string }} */ reason) => reason.timestamp)?.timestamp;
 }

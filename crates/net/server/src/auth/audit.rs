@@ -58,8 +58,8 @@ const OTHERS: &[&[&str]] = &[
 /// Those of the other parameters that hold parts of a query, or values of lines.
 const QUOTING: &[&str] = &["by", "targetLabels", "columns", "cursor", "labels"];
 
-/// The route for operators that reads the labels of tenants, and so counts as a query.
-const USAGE_OF_TENANTS: &str = "/tenants/usage";
+/// The routes for operators that report on all tenants, and so count as queries.
+const REPORTS_OF_TENANTS: [&str; 2] = ["/tenants/usage", "/tenants/refusals"];
 
 /// Status logged when the client disconnects, as in nginx and Loki.
 const CLIENT_CLOSED_REQUEST: u16 = 499;
@@ -139,7 +139,7 @@ impl Line {
         let is_audited = match need {
             _ if grant.is_err() => true,
             Requirement::Right(Right::Query | Right::Delete | Right::Rules | Right::ReadRules) => true,
-            Requirement::Right(Right::Operate) if path.ends_with(USAGE_OF_TENANTS) => true,
+            Requirement::Right(Right::Operate) if REPORTS_OF_TENANTS.iter().any(|at| path.ends_with(at)) => true,
             Requirement::Right(Right::Operate) => {
                 !parts.method.is_safe() || ACTING_ON_GET.iter().any(|at| path.ends_with(at))
             }

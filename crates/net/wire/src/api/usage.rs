@@ -32,6 +32,25 @@ pub trait UsageApi: Send + Sync + 'static {
 
     /// Returns a listed table.
     async fn read(&self, object: pb::UsageObject) -> Result<pb::UsageTable, RpcError>;
+
+    /// Returns the refusals of today and yesterday.
+    async fn refusals(&self, request: pb::RefusalsRequest) -> Result<pb::RefusalTables, RpcError>;
+}
+
+/// Returns the refusals of `tenants`, or of all if there are none. The first gateway that answers also has the counts
+/// that are not saved yet.
+///
+/// # Errors
+/// The error of the last gateway, if none answers.
+pub async fn read_refusals(gateways: &UsageGateways, tenants: Vec<String>) -> Result<pb::RefusalTables, RpcError> {
+    let mut failure = RpcError::Unavailable("none is in the ring".into());
+    for gateway in gateways() {
+        match gateway.refusals(pb::RefusalsRequest { tenants: tenants.clone() }).await {
+            Ok(tables) => return Ok(tables),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
 }
 
 /// gRPC client of a gateway's usage service.
@@ -63,6 +82,10 @@ impl UsageApi for UsageGrpc {
     async fn read(&self, object: pb::UsageObject) -> Result<pb::UsageTable, RpcError> {
         Ok(self.0.clone().read(object).await?.into_inner())
     }
+
+    async fn refusals(&self, request: pb::RefusalsRequest) -> Result<pb::RefusalTables, RpcError> {
+        Ok(self.0.clone().refusals(request).await?.into_inner())
+    }
 }
 
 /// Serves `api` over gRPC.
@@ -89,5 +112,9 @@ impl Usage for Adapter {
 
     async fn read(&self, request: Request<pb::UsageObject>) -> Result<Response<pb::UsageTable>, Status> {
         Ok(Response::new(self.0.read(request.into_inner()).await?))
+    }
+
+    async fn refusals(&self, request: Request<pb::RefusalsRequest>) -> Result<Response<pb::RefusalTables>, Status> {
+        Ok(Response::new(self.0.refusals(request.into_inner()).await?))
     }
 }

@@ -12,7 +12,7 @@ use skald_catalog::keys;
 use skald_model::{Labels, TenantId, TimeRange, TimeSet, Timestamp};
 use skald_retention::Visible;
 use skald_runtime::blocking;
-use skald_usage::{DAY_HOURS, DayObjects, HOUR_NS, Table};
+use skald_usage::{DAY_HOURS, DayObjects, HOUR_NS, Table, first_day_of_refusals};
 
 use self::erasure::Eraser;
 use super::context::Context;
@@ -23,7 +23,7 @@ const INTERVAL: Duration = Duration::from_secs(3600);
 /// Time after the end of a day in which gateways may still overwrite its increments.
 const SETTLING: Duration = Duration::from_secs(2 * 3600);
 
-/// Keeps `usage/` small.
+/// Keeps `usage/` and `refusals/` small.
 pub(crate) struct UsageJob {
     schedule: Schedule,
     /// The days that this process has read. They are read again only if their objects or their retention change.
@@ -78,6 +78,7 @@ impl UsageJob {
         }
         self.schedule.restart(context.clock.now());
         self.last_run = now;
+        let refusals = delete_old_refusals(&**context.state.catalog().store(), now).await;
         self.eraser.follow(context).await?;
         let mut days = list(&**context.state.catalog().store(), keys::USAGE_PREFIX).await?;
         context.begin_job().await;
@@ -87,7 +88,7 @@ impl UsageJob {
             let is_current = |(tenant, expiry): &(TenantId, Expiry)| *expiry == Expiry::of(&rules, tenant, *day);
             days.get(day) == Some(&seen.objects) && seen.tenants.iter().all(is_current)
         });
-        let mut outcome = Ok(());
+        let mut outcome = refusals.map_err(CompactError::from);
         let mut postponed = Vec::new();
         for (day, objects) in days {
             let is_single = objects.counted().count() + objects.replaced.len() == 1;
@@ -109,6 +110,15 @@ impl UsageJob {
         Box::pin(self.eraser.run(context, &rules, &postponed)).await?;
         outcome
     }
+}
+
+/// Deletes the refusals from before yesterday. They are too short-lived to need merges, retention or erasure.
+async fn delete_old_refusals(store: &dyn BlobStore, now: Timestamp) -> Result<(), BlobError> {
+    let is_old =
+        |key: &String| keys::parse_refusals_key(key).is_some_and(|(day, _)| day < first_day_of_refusals(now.0));
+    let listed = store.list(keys::REFUSALS_PREFIX, None, usize::MAX).await?;
+    let old: Vec<String> = listed.into_iter().map(|meta| meta.key).filter(is_old).collect();
+    if old.is_empty() { Ok(()) } else { store.delete(&old).await }
 }
 
 /// Merges the `objects` of `day` and applies retention, unless that changes nothing.

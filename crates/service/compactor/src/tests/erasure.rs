@@ -22,7 +22,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 async fn record(site: &Site, ago: i64, number: u64, senders: &[&str], read: &[&str]) {
     let meter = Meter::new(1 << 30);
     for tenant in ["t", "other"].map(|name| TenantId::new(name).unwrap()) {
-        meter.received(&tenant, senders.iter().map(|app| (Labels::from_pairs([("app", *app)]), 1)).collect());
+        meter.received(&tenant, senders.iter().map(|app| (Labels::from_pairs([("app", *app)]), 1)));
         read.iter().for_each(|app| meter.read(&tenant, &format!("{{app=`{app}`}}"), 1));
     }
     let key = keys::usage_key((TODAY - ago) as u32, INCREMENT_ID_MIN + number);

@@ -20,7 +20,7 @@ fn day(ago: i64) -> u32 {
 async fn record(site: &Site, day: u32, number: u64) {
     let meter = Meter::new(1 << 30);
     let pod = |pod| Labels::from_pairs([("team", "shop"), ("pod", format!("{number}-{pod}").as_str())]);
-    meter.received(&TenantId::new("t").unwrap(), (0..PODS).map(|number| (pod(number), 1)).collect());
+    meter.received(&TenantId::new("t").unwrap(), (0..PODS).map(|number| (pod(number), 1)));
     let key = keys::usage_key(day, INCREMENT_ID_MIN + number);
     site.cluster.catalog.store().put(&key, meter.take().encode().into()).await.unwrap();
 }
@@ -73,4 +73,15 @@ async fn a_size_limit_removes_the_pods_of_the_days_before_its_cutoff() {
     compactor.run_now().await.unwrap();
     assert_eq!(stored(&site, day(3)).await, (1, 300, 1));
     assert_eq!(stored(&site, day(1)).await, (1, 300, 300));
+}
+
+#[tokio::test]
+async fn refusals_are_kept_for_today_and_yesterday() {
+    let site = Site::new();
+    let keys = [5, 2, 1, 0].map(|ago| keys::refusals_key(day(ago), INCREMENT_ID_MIN));
+    for key in &keys {
+        site.cluster.catalog.store().put(key, "table".into()).await.unwrap();
+    }
+    site.cluster.compactor_with(false).run_now().await.unwrap();
+    assert_eq!(site.keys(keys::REFUSALS_PREFIX).await, keys[2..]);
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::{
     body::Body,
+    extract::FromRef,
     http::{HeaderMap, header},
 };
 use parking_lot::Mutex;
@@ -17,7 +18,8 @@ use super::receive::{Receiver, text};
 use crate::{
     delivery::Prepared,
     pipeline::Preparer,
-    push::{Push, PushError, Reason, RejectedLines, Rejections, Sender},
+    push::{Push, PushError, Reason, RejectedLines, Rejections, Retry, Sender},
+    report::Reporter,
     tenants::PerTenant,
 };
 
@@ -54,6 +56,12 @@ pub(crate) struct Documents {
     label_fields: Vec<String>,
     ring_position: Arc<dyn Fn() -> RingPosition + Send + Sync>,
     serials: PerTenant<Serials>,
+}
+
+impl FromRef<Arc<Documents>> for Reporter {
+    fn from_ref(documents: &Arc<Documents>) -> Self {
+        Self::from_ref(&documents.receiver)
+    }
 }
 
 /// The serial numbers of a request. Dropping it, also when the client disconnects, leaves them to the retry.
@@ -112,6 +120,9 @@ impl Documents {
         upload: &Upload,
         respond: fn(&Bulk<'_>, &Refused) -> T,
     ) -> Result<(Prepared, (T, Option<SerialReservation>)), PushError> {
+        if !matches!(upload.format, Format::Lines) {
+            push.tally.retry = Retry::Entries;
+        }
         let mapping = self.mapping(upload).map_err(PushBodyError::Invalid)?;
         let encoding = text(&upload.headers, header::CONTENT_ENCODING);
         let bytes = decompress(&encoding, push.take_body(), self.receiver.body_bytes_max, &push.memory)?;

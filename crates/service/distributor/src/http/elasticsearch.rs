@@ -18,7 +18,10 @@ use skald_http_formats::push::{Bulk, BulkFailure, PushBodyError, bulk_response, 
 use skald_server::ApiError;
 
 use super::documents::{Documents, Format, Refused, Upload};
-use crate::push::{PushError, Reason, Sender};
+use crate::{
+    push::{PushError, Reason, Sender},
+    report::Reporter,
+};
 
 /// Number of rejected items that get a full explanation. Later ones get only the name of the reason, which keeps the
 /// response proportional to the request.
@@ -31,7 +34,7 @@ const APIS_OF_TYPES: [&str; 7] =
 /// The variable parts of a path: `index`, `type` and `id`.
 type Segments = Path<HashMap<String, String>>;
 
-pub(crate) fn router(documents: Arc<Documents>) -> Router {
+pub(crate) fn router(documents: Arc<Documents>, reporter: Reporter) -> Router {
     let single = post(single).put(single).layer(map_request(only_documents));
     Router::new()
         .route("/elasticsearch/_bulk", post(bulk).put(bulk))
@@ -41,7 +44,7 @@ pub(crate) fn router(documents: Arc<Documents>) -> Router {
         .route("/elasticsearch/{index}/{type}/", single.clone())
         .route("/elasticsearch/{index}/{type}/{id}", single)
         .with_state(documents)
-        .merge(setup::router())
+        .merge(setup::router(reporter))
         .route_layer(map_response(name_product))
 }
 

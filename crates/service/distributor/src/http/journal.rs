@@ -10,24 +10,25 @@ use std::{sync::Arc, time::Duration};
 use axum::{
     Router,
     body::Body,
-    extract::State,
+    extract::{FromRef, State},
     http::{HeaderMap, StatusCode, header},
     routing::post,
 };
 use http_body_util::BodyExt;
 use skald_http_formats::{
     journal::{JournalEntry, JournalParser},
-    push::{PushBodyError, UnreadableEntries},
+    push::PushBodyError,
 };
 use skald_memory::{Owner, Part, Share};
 use skald_server::ApiError;
+use skald_usage::{Amount, Refusal};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::receive::{reserve, text};
 use crate::{
     delivery::AtStreamLimit,
     pipeline::{Pipeline, Progress, ingest_all},
-    push::{PushError, Sender},
+    push::{PushError, Reason, Sender},
     report::Reporter,
 };
 use mapping::Batch;
@@ -43,17 +44,25 @@ const PARSED_BYTES_MAX: usize = 40 * CHUNK_BYTES;
 /// Limit on the wait of one batch. A client that has gone is not noticed while its body is not read.
 const STORE_TIMEOUT: Duration = Duration::from_secs(300);
 
-pub(crate) fn router(pipeline: Arc<Pipeline>, reporter: Reporter) -> Router {
-    Router::new().route("/insert/journald/upload", post(receive)).with_state((pipeline, reporter))
+pub(crate) fn router(pipeline: Arc<Pipeline>) -> Router {
+    Router::new().route("/insert/journald/upload", post(receive)).with_state(pipeline)
+}
+
+impl FromRef<Arc<Pipeline>> for Reporter {
+    fn from_ref(pipeline: &Arc<Pipeline>) -> Self {
+        pipeline.reporter.clone()
+    }
 }
 
 async fn receive(
-    State((pipeline, reporter)): State<(Arc<Pipeline>, Reporter)>,
+    State(pipeline): State<Arc<Pipeline>>,
     sender: Sender,
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
+    let reporter = pipeline.reporter.clone();
     if !matches!(&*text(&headers, header::CONTENT_ENCODING), "" | "identity") {
+        reporter.record(&sender.tenant, (Refusal::new(Reason::UnreadableBody), Amount::of_push(0)));
         return Err(ApiError::push(
             StatusCode::UNSUPPORTED_MEDIA_TYPE,
             "an upload must not be compressed: set ForceCompression=no",
@@ -62,7 +71,10 @@ async fn receive(
     let memory = pipeline.memory.share_for(Part::Requests, Owner::named(&sender.tenant));
     let mut upload =
         Upload { pipeline, reporter, sender: Arc::new(sender), memory, parser: JournalParser::default(), entries: 0 };
-    upload.run(body).await.inspect_err(|error| upload.reporter.record_failure(&upload.sender, 0, error))?;
+    upload.run(body).await.inspect_err(|error| {
+        upload.reporter.failure(&upload.sender, 0, error);
+        upload.reporter.record(&upload.sender.tenant, error.unread(0));
+    })?;
     Ok(StatusCode::ACCEPTED)
 }
 
@@ -113,7 +125,11 @@ impl Upload {
             0 => {}
             // The sender is not the uploader.
             _ if self.entries == 0 => return Err(PushBodyError::Invalid(CAUSE.to_owned()).into()),
-            count => self.reporter.discard(&self.sender, UnreadableEntries::REASON, count, 0, CAUSE),
+            count => {
+                self.reporter.discard(&self.sender, Reason::Unreadable.label(), count, 0, CAUSE);
+                self.reporter
+                    .record(&self.sender.tenant, (Refusal::new(Reason::Unreadable), Amount::of_lines(count, 0)));
+            }
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use std::{future::ready, sync::Arc};
 use axum::{
     Router,
     body::Body,
-    extract::State,
+    extract::{FromRef, State},
     http::{HeaderMap, HeaderName, HeaderValue, StatusCode},
     response::{IntoResponse, Response},
     routing::post,
@@ -16,9 +16,13 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use skald_http_formats::push::{GRPC_ENCODINGS, OtlpEncoding, PushApi, PushBodyError, grpc_frame};
 use skald_server::{ApiError, is_grpc};
+use skald_usage::{Amount, Refusal};
 
 use super::{loki::push, receive::Receiver};
-use crate::push::{PushError, RejectedLines, Sender};
+use crate::{
+    push::{PushError, Reason, RejectedLines, Sender},
+    report::Reporter,
+};
 
 /// Path of the call.
 const EXPORT: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
@@ -35,6 +39,8 @@ async fn export(
 ) -> Result<Response, ApiError> {
     if !is_grpc(&headers) {
         let text = "this path takes Content-Type application/grpc; OTLP over HTTP is at /otlp/v1/logs";
+        Reporter::from_ref(&receiver)
+            .record(&sender.tenant, (Refusal::new(Reason::UnreadableBody), Amount::of_push(0)));
         return Err(ApiError::push(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
     }
     let message = match push(receiver, PushApi::OtlpGrpc, sender, &headers, body).await {

@@ -13,25 +13,16 @@ pub(crate) fn is_requested(headers: &HeaderMap) -> bool {
 
 /// Returns true if lines were rejected only for their age or size.
 pub(crate) fn covers(rejections: &Rejections) -> bool {
-    rejections.counts().iter().all(|count| match count.reason {
-        Reason::TooOld
-        | Reason::TooFarInFuture
-        | Reason::LineTooLong
-        | Reason::LabelValueTooLong
-        | Reason::MetadataTooLarge
-        | Reason::MetadataTooMany => true,
-        // A retry may store these lines, or the agent is misconfigured and would silently lose all of its lines.
-        Reason::RateLimited
-        | Reason::PerStreamRateLimit
-        | Reason::Blocked
-        | Reason::PushTooLarge
-        | Reason::Unreadable
-        | Reason::OtherUnit
-        | Reason::MissingLabels
-        | Reason::InvalidLabels
-        | Reason::MaxLabelNames
-        | Reason::LabelNameTooLong
-        | Reason::DuplicateLabelNames
-        | Reason::MissingEnforcedLabels => false,
+    // For other reasons a retry may store the lines, or the agent is misconfigured and would silently lose all of its lines.
+    rejections.counts().iter().all(|count| {
+        matches!(
+            count.reason,
+            Reason::TooOld
+                | Reason::TooFarInFuture
+                | Reason::LineTooLong
+                | Reason::LabelValueTooLong
+                | Reason::MetadataTooLarge
+                | Reason::MetadataTooMany
+        )
     })
 }

@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use axum::{
     body::Body,
+    extract::FromRef,
     http::{HeaderMap, HeaderName, header},
 };
 use bytes::Bytes;
@@ -47,6 +48,12 @@ pub(crate) struct Receiver {
     reporter: Reporter,
 }
 
+impl FromRef<Arc<Receiver>> for Reporter {
+    fn from_ref(receiver: &Arc<Receiver>) -> Self {
+        receiver.reporter.clone()
+    }
+}
+
 impl Receiver {
     pub(crate) fn new(body_bytes_max: usize, inflight: Gauge, pipeline: Arc<Pipeline>, reporter: Reporter) -> Self {
         Self {
@@ -69,6 +76,7 @@ impl Receiver {
     ) -> Result<T, PushError> {
         let sender = Arc::new(sender);
         let mut bytes = content_length(headers).unwrap_or(0);
+        let mut is_in_pipeline = false;
         let push = async {
             let owner = Owner::named(&sender.tenant);
             let received = self.pipeline.memory.share_for(Part::Requests, owner);
@@ -81,13 +89,21 @@ impl Receiver {
             let _in_flight = self.enter()?;
             let memory = self.pipeline.memory.share_for(Part::Pushes, owner);
             reserve(&memory, self.expected_bytes(bytes), deadline).await?;
+            is_in_pipeline = true;
             let decoding = self.pipeline.run(Arc::clone(&sender), body, memory, move |preparer, push| {
                 let _until_decoded = (permit, received);
                 decode(preparer, push)
             });
             decoding.await
         };
-        push.await.inspect_err(|error| self.reporter.record_failure(&sender, bytes, error))
+        let outcome = push.await;
+        if let Err(error) = &outcome {
+            self.reporter.failure(&sender, bytes, error);
+            if !is_in_pipeline {
+                self.reporter.record(&sender.tenant, error.unread(bytes));
+            }
+        }
+        outcome
     }
 
     /// The memory to wait for before decoding a body of `len` bytes. A decoder that needs more cannot wait.

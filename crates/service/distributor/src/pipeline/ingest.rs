@@ -6,11 +6,12 @@ use bytes::Bytes;
 use skald_http_formats::push::{IngestError, Records};
 use skald_memory::{Owner, Part};
 use skald_runtime::Backoff;
+use skald_usage::{Amount, Refusal};
 
 use super::{Pipeline, prepare::Preparer};
 use crate::{
     delivery::{AtStreamLimit, Prepared},
-    push::{Push, PushError, Reason, Rejections, Sender},
+    push::{Push, PushError, Reason, Rejections, Retry, Sender},
 };
 
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
@@ -47,7 +48,11 @@ pub(crate) async fn ingest_all(
                 let middle = part.start.midpoint(part.end);
                 parts.extend([middle..part.end, part.start..middle]);
             }
-            Err(IngestError::TooLarge(_)) => report(Progress::TooLarge),
+            Err(IngestError::TooLarge(_)) => {
+                let amount = Amount::of_lines(1, records_of(part).bytes() as u64);
+                pipeline.reporter.record(&sender.tenant, (Refusal::new(Reason::PushTooLarge), amount));
+                report(Progress::TooLarge);
+            }
             Err(IngestError::Retryable(error)) => {
                 report(Progress::Retry(&error));
                 parts.push(part);
@@ -82,6 +87,7 @@ pub(crate) async fn ingest(
 }
 
 fn decode(preparer: &Preparer, push: &mut Push, records: &dyn Records) -> Result<(Prepared, Rejections), PushError> {
+    push.tally.retry = Retry::Parts;
     push.memory.reserve(2 * records.bytes())?;
     push.is_replayable = records.is_replayable();
     let mut result = Ok((Prepared::default(), Rejections::default()));

@@ -1,11 +1,12 @@
 //! The steps between parsing and replication, which all protocols share: rules, validation, limits and encoding.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use skald_http_formats::push::{PushBody, PushStream, UnreadableEntries};
 use skald_ingestion::{Cardinality, Rule};
 use skald_limits::{Limits, RuleAction};
+use skald_usage::{Amount, Refusal};
 
 use super::tenant_rules::TenantRules;
 use crate::{
@@ -14,6 +15,7 @@ use crate::{
     push::{Push, PushError, Reason, Rejections},
     quota::Quota,
     report::{Metrics, Reporter},
+    rules::label_set,
     tenants::PerTenant,
 };
 
@@ -57,6 +59,7 @@ impl Preparer {
         if Increment::of(push) == Increment::AmongPushed {
             output.increment_timestamps(&body.streams);
         }
+        push.tally.add(std::mem::take(&mut output.drops));
         let (prepared, mut rejections) = self.admit(push, &output.streams, body)?;
         // Counted only now, because a push above a rate limit comes again.
         for (rule, effect) in rules.iter().zip(&output.effects) {
@@ -88,7 +91,11 @@ impl Preparer {
             origin: body.origin,
         };
         let mut admitted = admission::admit(streams, reject_unreadable(push, &body.unread), context);
-        let ticket = self.quota.charge(push, &admitted)?;
+        let charged = self.quota.charge(push, &admitted);
+        if !admitted.rejections.is_empty() {
+            tally_rejections(push, streams, &body.unread, &admitted.rejections, charged.is_ok());
+        }
+        let ticket = charged.inspect_err(|error| push.tally.fail_streams(error.reason(), &admitted.streams))?;
         self.metrics.admitted(&push.sender.tenant, &admitted);
         self.reporter.undated(&push.sender, body.undated, push.now);
         self.reporter.discard_entries(&push.sender, &admitted.rejections);
@@ -96,9 +103,9 @@ impl Preparer {
         if admitted.is_empty() {
             return Ok((Prepared::default(), rejections));
         }
-        let stream_bytes = std::mem::take(&mut admitted.stream_bytes);
+        let streams = std::mem::take(&mut admitted.streams);
         let (number, batches) = admitted.encode(&self.numbering, push.now);
-        Ok((Prepared { number, batches, stream_bytes, ticket, ..Prepared::default() }, rejections))
+        Ok((Prepared { number, batches, streams, ticket, ..Prepared::default() }, rejections))
     }
 
     /// Returns the tenant's counts of label values, or `None` if it does not demote labels with many values.
@@ -122,6 +129,30 @@ fn reject_unreadable(push: &Push, unread: &UnreadableEntries) -> Rejections {
         });
     }
     rejections
+}
+
+/// Adds the rejected entries of `streams` to the tally. The response asks to retry some only if the push `is_charged`.
+fn tally_rejections(
+    push: &Push,
+    streams: &[PushStream<'_>],
+    unread: &UnreadableEntries,
+    rejections: &Rejections,
+    is_charged: bool,
+) {
+    push.tally.add([(Refusal::new(Reason::Unreadable), Amount::of_lines(unread.entries, unread.bytes))]);
+    let mut amounts = BTreeMap::<(usize, Reason), Amount>::new();
+    for (stream, entries, reason) in rejections.ranges() {
+        let entries = &streams[stream].entries[entries];
+        let bytes = entries.iter().map(|entry| entry.line.len() as u64).sum();
+        *amounts.entry((stream, reason)).or_default() += Amount::of_lines(entries.len() as u64, bytes);
+    }
+    push.tally.add(amounts.into_iter().map(|((stream, reason), amount)| {
+        let refusal = match reason {
+            Reason::MissingLabels => Refusal::new(reason),
+            _ => Refusal::of_stream(reason, &label_set(&streams[stream].labels, &push.limits)),
+        };
+        (refusal.retryable(is_charged && reason == Reason::PerStreamRateLimit), amount)
+    }));
 }
 
 /// The neighbours by which `increment_duplicate_timestamp` shifts a line. They must be the same in a retry.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use skald_http_formats::push::{PushBody, PushStream};
 use skald_ingestion::{GrowthError, Rule, Rules, Throttle};
+use skald_usage::{Amount, Refusal};
 
 use crate::{
     push::{Push, PushError, Reason},
@@ -58,6 +59,8 @@ impl TenantRules {
         let lines = entries.clone().count() as u64;
         let bytes = entries.map(|entry| entry.line.len() as u64).sum();
         self.reporter.discard(&push.sender, Reason::PushTooLarge.label(), lines, bytes, &text);
+        // The rules have not finished, so the labels may still have secrets.
+        push.tally.fail([(Refusal::new(Reason::PushTooLarge), Amount::of_lines(lines, bytes))]);
         PushError::TooLarge(text)
     }
 }

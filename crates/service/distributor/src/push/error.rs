@@ -2,9 +2,13 @@
 
 use skald_http_formats::push::PushBodyError;
 use skald_memory::Shortage;
+use skald_usage::{Amount, Reason, Refusal};
 
 /// Loki's status for blocked tenants. It is a non-standard 2xx code, after which most agents drop the lines.
 pub(crate) const BLOCKED: u16 = 260;
+
+/// Maximum size counted for one rejected body. Its length comes from the client and can be any number.
+const BODY_BYTES_MAX: u64 = 1 << 32;
 
 /// Reason why a push was not fully accepted.
 #[derive(Debug, PartialEq, Eq)]
@@ -25,6 +29,42 @@ pub(crate) enum PushError {
     Busy(String),
     /// 500: a stream did not reach its quorum. Retryable.
     Unavailable(String),
+}
+
+impl PushError {
+    /// The reason in the record of refusals, if the whole push fails with this error.
+    pub(crate) fn reason(&self) -> Reason {
+        match self {
+            Self::Body(PushBodyError::TooLarge { .. } | PushBodyError::Memory(_)) | Self::TooLarge(_) => {
+                Reason::PushTooLarge
+            }
+            Self::Body(PushBodyError::NothingFound(_)) => Reason::UnknownBody,
+            Self::Body(PushBodyError::Invalid(_)) | Self::Rejected(_) => Reason::UnreadableBody,
+            Self::Aborted(_) => Reason::BrokenOff,
+            Self::Limited(_) => Reason::RateLimited,
+            Self::Blocked(_) => Reason::Blocked,
+            Self::Busy(_) | Self::Unavailable(_) => Reason::Unavailable,
+        }
+    }
+
+    /// Whether agents send the push again.
+    pub(crate) fn is_retryable(&self) -> bool {
+        matches!(self, Self::Aborted(_) | Self::Limited(_) | Self::Busy(_) | Self::Unavailable(_))
+    }
+
+    /// The size of the rejected body, of which `bytes` are known.
+    pub(crate) fn body_bytes(&self, bytes: u64) -> u64 {
+        match self {
+            Self::Body(PushBodyError::TooLarge { size, .. }) => *size,
+            _ => bytes,
+        }
+        .min(BODY_BYTES_MAX)
+    }
+
+    /// The row of the record for a push whose lines were not read.
+    pub(crate) fn unread(&self, bytes: u64) -> (Refusal, Amount) {
+        (Refusal::new(self.reason()).retryable(self.is_retryable()), Amount::of_push(self.body_bytes(bytes)))
+    }
 }
 
 impl From<PushBodyError> for PushError {

@@ -1,63 +1,8 @@
-//! Reasons for rejecting lines: the metric label and the text for the client.
+//! The rejected lines of a push, and their texts for the client.
 
 use std::{fmt::Write, ops::Range};
 
-use skald_http_formats::push::UnreadableEntries;
-
-/// The `reason` label of `loki_discarded_samples_total`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Reason {
-    MissingLabels,
-    InvalidLabels,
-    MaxLabelNames,
-    LabelNameTooLong,
-    LabelValueTooLong,
-    DuplicateLabelNames,
-    MissingEnforcedLabels,
-    LineTooLong,
-    TooOld,
-    /// Too old, because the timestamp is in seconds, milliseconds or microseconds.
-    OtherUnit,
-    TooFarInFuture,
-    MetadataTooLarge,
-    MetadataTooMany,
-    RateLimited,
-    PerStreamRateLimit,
-    Blocked,
-    Unreadable,
-    /// Shared metadata or the replacements of ingestion rules make the push too large.
-    PushTooLarge,
-}
-
-impl Reason {
-    /// Loki's value for the label.
-    pub(crate) fn label(self) -> &'static str {
-        match self {
-            Self::MissingLabels => "missing_labels",
-            Self::InvalidLabels => "invalid_labels",
-            Self::MaxLabelNames => "max_label_names_per_series",
-            Self::LabelNameTooLong => "label_name_too_long",
-            Self::LabelValueTooLong => "label_value_too_long",
-            Self::DuplicateLabelNames => "duplicate_label_names",
-            Self::MissingEnforcedLabels => "missing_enforced_labels",
-            Self::LineTooLong => "line_too_long",
-            Self::TooOld | Self::OtherUnit => "greater_than_max_sample_age",
-            Self::TooFarInFuture => "too_far_in_future",
-            Self::MetadataTooLarge => "structured_metadata_too_large",
-            Self::MetadataTooMany => "structured_metadata_too_many",
-            Self::RateLimited => "rate_limited",
-            Self::PerStreamRateLimit => "per_stream_rate_limit",
-            Self::Blocked => "blocked_ingestion",
-            Self::Unreadable => UnreadableEntries::REASON,
-            Self::PushTooLarge => "request_body_too_large",
-        }
-    }
-
-    /// The reason as logged. It is more specific where the metric label covers different mistakes.
-    pub(crate) fn log_label(self) -> &'static str {
-        if self == Self::OtherUnit { "wrong_unit_of_time" } else { self.label() }
-    }
-}
+use skald_usage::Reason;
 
 /// Rejection of a stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -182,6 +127,11 @@ impl Rejections {
             }
             _ => self.ranges.push(RejectedRange { stream, entries, reason }),
         }
+    }
+
+    /// Returns the rejected entries in the order of the push, as the position of their stream, theirs, and the reason.
+    pub(crate) fn ranges(&self) -> impl Iterator<Item = (usize, Range<usize>, Reason)> {
+        self.ranges.iter().map(|range| (range.stream, range.entries.clone(), range.reason))
     }
 
     /// The reason why the entry at these positions was rejected, or `None` if it was accepted.

@@ -3,11 +3,10 @@
 use std::net::SocketAddr;
 
 use axum::{
-    extract::{ConnectInfo, FromRequestParts},
-    http::{HeaderMap, header, request::Parts},
+    extract::ConnectInfo,
+    http::{header, request::Parts},
 };
 use skald_model::TenantId;
-use skald_server::{ApiError, Tenant};
 
 use super::excerpt;
 
@@ -25,32 +24,24 @@ pub struct Sender {
     pub user_agent: String,
 }
 
-impl Sender {
-    fn new(tenant: TenantId, peer: Option<SocketAddr>, headers: &HeaderMap) -> Self {
-        let text = |name| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
-        let first = text(FORWARDED_FOR).split(',').next().unwrap_or_default().trim();
-        let client = match (first, peer) {
-            ("", None) => String::new(),
-            ("", Some(peer)) => peer.ip().to_string(),
-            (first, None) => excerpt::word(first).to_string(),
-            (first, Some(peer)) => format!("{} through {}", excerpt::word(first), peer.ip()),
-        };
-        Self { tenant, client, user_agent: excerpt::word(text(header::USER_AGENT.as_str())).to_string() }
-    }
-}
-
-impl<S: Send + Sync> FromRequestParts<S> for Sender {
-    type Rejection = ApiError;
-
-    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiError> {
-        let Tenant(tenant) = Tenant::from_request_parts(parts, state).await?;
-        let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|info| info.0);
-        Ok(Self::new(tenant, peer, &parts.headers))
-    }
+/// Returns [`Sender::client`] and [`Sender::user_agent`] of an HTTP request.
+pub(crate) fn client_and_agent(parts: &Parts) -> (String, String) {
+    let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|info| info.0);
+    let text = |name| parts.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let first = text(FORWARDED_FOR).split(',').next().unwrap_or_default().trim();
+    let client = match (first, peer) {
+        ("", None) => String::new(),
+        ("", Some(peer)) => peer.ip().to_string(),
+        (first, None) => excerpt::word(first).to_string(),
+        (first, Some(peer)) => format!("{} through {}", excerpt::word(first), peer.ip()),
+    };
+    (client, excerpt::word(text(header::USER_AGENT.as_str())).to_string())
 }
 
 #[cfg(test)]
 mod tests {
+    use axum::http::Request;
+
     use super::*;
 
     #[test]
@@ -62,14 +53,15 @@ mod tests {
             (Some(peer), Some("192.0.2.7, 10.0.0.9"), "192.0.2.7 through 10.0.0.1"),
             (None, Some("192.0.2.7"), "192.0.2.7"),
         ] {
-            let mut headers = HeaderMap::new();
-            headers.insert(header::USER_AGENT, "agent/1".parse().expect("valid"));
+            let (mut parts, ()) = Request::new(()).into_parts();
+            parts.headers.insert(header::USER_AGENT, "agent/1".parse().expect("valid"));
             if let Some(forwarded) = forwarded {
-                headers.insert(FORWARDED_FOR, forwarded.parse().expect("valid"));
+                parts.headers.insert(FORWARDED_FOR, forwarded.parse().expect("valid"));
             }
-            let tenant = TenantId::new("t").expect("valid");
-            let sender = Sender { tenant: tenant.clone(), client: expect.to_owned(), user_agent: "agent/1".to_owned() };
-            assert_eq!(Sender::new(tenant, peer, &headers), sender);
+            if let Some(peer) = peer {
+                parts.extensions.insert(ConnectInfo(peer));
+            }
+            assert_eq!(client_and_agent(&parts), (expect.to_owned(), "agent/1".to_owned()));
         }
     }
 }

@@ -4,7 +4,7 @@ use std::{sync::atomic::AtomicU64, time::Duration};
 
 use prometheus_client::{
     encoding::EncodeLabelSet,
-    metrics::{counter::Counter, gauge::Gauge},
+    metrics::{counter::Counter, family::Family, gauge::Gauge},
     registry::Registry,
 };
 use skald_model::TenantId;
@@ -67,6 +67,7 @@ pub(crate) struct Metrics {
     lines: ExpiringFamily<TenantLabels, Counter>,
     discarded_samples: ExpiringFamily<DiscardedLabels, Counter>,
     discarded_bytes: ExpiringFamily<DiscardedLabels, Counter>,
+    denied_pushes: Family<[(&'static str, &'static str); 1], Counter>,
     rule_dropped_lines: ExpiringFamily<RuleLabels, Counter>,
     rule_dropped_bytes: ExpiringFamily<RuleLabels, Counter>,
     rule_changed_lines: ExpiringFamily<RuleLabels, Counter>,
@@ -103,6 +104,8 @@ impl Metrics {
             lines: registry.add("loki_distributor_lines_received", "Accepted lines", tenants.family()),
             discarded_samples: registry.add("loki_discarded_samples", "Lines that were refused", tenants.family()),
             discarded_bytes: registry.add("loki_discarded_bytes", "Bytes of lines that were refused", tenants.family()),
+            denied_pushes: registry
+                .metric("skald_distributor_denied_pushes", "Pushes that were refused for their credentials or tenant"),
             rule_dropped_lines: registry.add(
                 "skald_distributor_rule_dropped_lines",
                 "Lines that a rule dropped",
@@ -219,6 +222,11 @@ impl Metrics {
         let labels = DiscardedLabels { reason: reason.to_owned(), tenant: tenant.to_string() };
         self.discarded_samples.get_or_create(&labels).inc_by(entries);
         self.discarded_bytes.get_or_create(&labels).inc_by(bytes);
+    }
+
+    /// Counts a push that has no tenant to trust.
+    pub(crate) fn denied(&self, reason: &'static str) {
+        self.denied_pushes.get_or_create(&[("reason", reason)]).inc();
     }
 
     /// Counts a request to the ingester at `addr`.

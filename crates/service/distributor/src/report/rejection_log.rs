@@ -10,8 +10,6 @@ use skald_model::TenantId;
 use skald_runtime::restarting;
 use tokio::time::Instant;
 
-use crate::push::Sender;
-
 /// Minimum interval between lines for one tenant and reason.
 const INTERVAL: Duration = Duration::from_secs(10);
 
@@ -28,13 +26,14 @@ pub(crate) struct Summary {
     pub(crate) lines: u64,
     pub(crate) bytes: u64,
     /// Sender of one of the rejected pushes.
-    pub(crate) sender: Arc<Sender>,
+    pub(crate) client: String,
+    pub(crate) user_agent: String,
     /// The error of that push.
     pub(crate) error: String,
 }
 
-/// Tenant and reason.
-type Key = (TenantId, Box<str>);
+/// Tenant and reason. A push that fails for its credentials or its tenant has none.
+type Key = (Option<TenantId>, Box<str>);
 
 /// Time of the last line for a key, and the rejections since then.
 struct Entry {
@@ -48,10 +47,11 @@ pub(crate) struct RejectionLog(Arc<Mutex<HashMap<Key, Entry>>>);
 
 impl RejectionLog {
     /// Records a rejection. Must be called within the runtime.
-    pub(crate) fn note(&self, reason: &str, summary: Summary) {
-        let (first, written) = self.add(reason, summary, Instant::now());
+    pub(crate) fn note(&self, tenant: Option<TenantId>, reason: &str, summary: Summary) {
+        let key = (tenant, reason.into());
+        let (first, written) = self.add(&key, summary, Instant::now());
         if let Some(summary) = written {
-            write(reason, &summary);
+            write(&key, &summary);
         }
         if first {
             tokio::spawn(restarting("rejection log", self.clone(), |this| {
@@ -68,17 +68,16 @@ impl RejectionLog {
     /// Logs all pending summaries.
     pub(crate) fn finish(&self) {
         let entry = std::mem::take(&mut *self.0.lock());
-        for ((_, reason), entry) in entry {
-            entry.pending.iter().for_each(|summary| write(&reason, summary));
+        for (key, entry) in entry {
+            entry.pending.iter().for_each(|summary| write(&key, summary));
         }
     }
 
     /// Adds a rejection. Returns whether the table was empty, and the rejection if it should be logged now.
-    fn add(&self, reason: &str, summary: Summary, now: Instant) -> (bool, Option<Summary>) {
+    fn add(&self, key: &Key, summary: Summary, now: Instant) -> (bool, Option<Summary>) {
         let mut all = self.0.lock();
         let first = all.is_empty();
-        let key = (summary.sender.tenant.clone(), reason.into());
-        if let Some(entry) = all.get_mut(&key) {
+        if let Some(entry) = all.get_mut(key) {
             match &mut entry.pending {
                 Some(pending) => {
                     pending.pushes += summary.pushes;
@@ -89,17 +88,17 @@ impl RejectionLog {
             }
             return (first, None);
         }
-        if all.len() >= COUNTED_MAX {
+        if all.len() >= COUNTED_MAX && key.0.is_some() {
             return (first, None);
         }
-        all.insert(key, Entry { written: now, pending: None });
+        all.insert(key.clone(), Entry { written: now, pending: None });
         (first, Some(summary))
     }
 
     /// Logs the lines that are due at `now`. Returns false if the table is then empty.
     fn write_due(&self, now: Instant) -> bool {
         let (due, more) = self.due(now);
-        due.iter().for_each(|((_, reason), summary)| write(reason, summary));
+        due.iter().for_each(|(key, summary)| write(key, summary));
         more
     }
 
@@ -119,35 +118,50 @@ impl RejectionLog {
     }
 }
 
-fn write(reason: &str, summary: &Summary) {
-    let Summary { pushes, lines, bytes, sender, error } = summary;
-    let Sender { tenant, client, user_agent } = &**sender;
-    tracing::warn!(%tenant, reason, pushes, lines, bytes, client, user_agent, error, "pushes were refused");
+fn write((tenant, reason): &Key, summary: &Summary) {
+    let Summary { pushes, lines, bytes, client, user_agent, error } = summary;
+    let (tenant, reason) = (tenant.as_ref().map(tracing::field::display), &**reason);
+    tracing::warn!(tenant, reason, pushes, lines, bytes, client, user_agent, error, "pushes were refused");
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn summary(tenant: &str, error: &str) -> Summary {
-        let tenant = TenantId::new(tenant).expect("valid");
-        let sender = Arc::new(Sender { tenant, client: String::new(), user_agent: String::new() });
-        Summary { pushes: 1, lines: 2, bytes: 30, sender, error: error.to_owned() }
+    fn summary(error: &str) -> Summary {
+        Summary {
+            pushes: 1,
+            lines: 2,
+            bytes: 30,
+            client: String::new(),
+            user_agent: String::new(),
+            error: error.to_owned(),
+        }
     }
 
     #[tokio::test]
     async fn one_line_for_each_tenant_reason_and_ten_seconds() {
         let rejection_log = RejectionLog::default();
         let start = Instant::now();
-        let add = |tenant, reason, error: &str, second| {
-            let (first, written) =
-                rejection_log.add(reason, summary(tenant, error), start + Duration::from_secs(second));
+        let add = |tenant, reason: &str, error: &str, second| {
+            let (first, written) = rejection_log.add(
+                &(TenantId::new(tenant).ok(), reason.into()),
+                summary(error),
+                start + Duration::from_secs(second),
+            );
             (first, written.map(|summary| summary.error))
         };
         let due = |second| {
             let (due, more) = rejection_log.due(start + Duration::from_secs(second));
             let shown = |((tenant, _), summary): (Key, Summary)| {
-                format!("{tenant} {} {} {} {}", summary.pushes, summary.lines, summary.bytes, summary.error)
+                format!(
+                    "{} {} {} {} {}",
+                    tenant.expect("given"),
+                    summary.pushes,
+                    summary.lines,
+                    summary.bytes,
+                    summary.error
+                )
             };
             (due.into_iter().map(shown).collect::<Vec<_>>(), more)
         };

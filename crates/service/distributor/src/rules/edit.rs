@@ -154,11 +154,14 @@ pub(super) fn rename(
 /// Relabels the stream. Returns `None` if a step drops it or no label is left.
 pub(super) fn relabel(edited: &mut EditedStream<'_>, relabeling: &Relabeling) -> Option<u64> {
     let is_derived = !edited.stream.labels.iter().any(|(name, value)| name == SERVICE_NAME_LABEL && !value.is_empty());
-    let labels = skald_ingestion::relabel(relabeling, &edited.labels, is_derived)?;
+    let kept = skald_ingestion::relabel(relabeling, &edited.labels, is_derived);
+    let is_kept = kept.is_some();
+    // The record of refusals must not show a label that a later step removes.
+    let labels = kept.unwrap_or_else(|| skald_ingestion::relabel_dropped(relabeling, &edited.labels, is_derived));
     let before = edited.labels.clone();
     edited.stream.labels = labels.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
     edited.update_labels();
-    Some(if edited.labels == before { 0 } else { edited.stream.entries.len() as u64 })
+    is_kept.then_some(if edited.labels == before { 0 } else { edited.stream.entries.len() as u64 })
 }
 
 /// Returns the indexes of the shared pairs of `entries` in ascending order, each once however many entries share it.

@@ -14,6 +14,7 @@ pub(super) struct EditedStream<'a> {
     pub(super) labels: Labels,
     /// The original position of each entry.
     pub(super) positions: Vec<u32>,
+    had_entries: bool,
     limits: &'a Limits,
 }
 
@@ -32,12 +33,18 @@ impl<'a> EditedStream<'a> {
             metadata: original.metadata.iter().map(pair).collect(),
         };
         let (labels, positions) = (label_set(&stream.labels, limits), (0..stream.entries.len() as u32).collect());
-        Self { stream, labels, positions, limits }
+        Self { stream, labels, positions, had_entries: !original.entries.is_empty(), limits }
     }
 
     /// Returns whether rules apply. A stream without labels is left for admission to reject.
+    ///
+    /// They apply even if all its lines have been dropped, because its labels enter the record of refusals.
     pub(super) fn is_selectable(&self) -> bool {
-        !self.stream.entries.is_empty() && self.stream.labels.iter().any(|(_, value)| !value.is_empty())
+        self.had_entries && self.has_labels()
+    }
+
+    pub(super) fn has_labels(&self) -> bool {
+        self.stream.labels.iter().any(|(_, value)| !value.is_empty())
     }
 
     /// Updates [`EditedStream::labels`] after a change of the stream's pairs.
@@ -63,7 +70,8 @@ impl<'a> EditedStream<'a> {
     }
 }
 
-fn label_set(pairs: &[Pair<'_>], limits: &Limits) -> Labels {
+/// The labels that selectors see for a stream with these `pairs`, which may be invalid.
+pub(crate) fn label_set(pairs: &[Pair<'_>], limits: &Limits) -> Labels {
     let mut builder = LabelsBuilder::new();
     pairs.iter().for_each(|(name, value)| builder.push(name, value));
     with_service_name(&mut builder, limits)

@@ -12,6 +12,7 @@ use skald_config::{SyslogListener, SyslogProtocol};
 use skald_model::{TenantId, Timestamp};
 use skald_server::NO_AUTH_TENANT;
 use skald_syslog::RawMessage;
+use skald_usage::{Amount, Reason, Refusal};
 
 use super::metrics::{Dropped, Families, Metrics};
 use crate::{delivery::AtStreamLimit, pipeline::Pipeline, push::Sender, report::Reporter, service::Distributor};
@@ -105,6 +106,11 @@ impl Listener {
         if messages > 0 {
             self.metrics.dropped(reason).inc_by(messages);
             self.warn(reason.label(), messages, reason.explanation());
+            // The pipeline records a message that is too large. The others were never parsed, so their streams are unknown.
+            if !matches!(reason, Dropped::TooLarge) {
+                self.reporter
+                    .record(&self.sender.tenant, (Refusal::new(Reason::SyslogDropped), Amount::of_lines(messages, 0)));
+            }
         }
     }
 

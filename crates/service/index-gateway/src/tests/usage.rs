@@ -1,4 +1,4 @@
-use skald_usage::{Grouping, HOUR_NS, Meter, Report, Table};
+use skald_usage::{Amount, Grouping, HOUR_NS, Kind, Meter, Reason, Refusal, RefusalReport, Report, Table};
 use skald_wire::api::UsageApi;
 
 use super::*;
@@ -49,7 +49,7 @@ async fn batches_count_once_across_retries_days_and_restarts() {
     let gateway = cluster.starting_with(cluster.store.clone(), GatewayConfig::default());
     let meter = Meter::new(1 << 30);
     meter.received(&skald_model::TenantId::new("t").unwrap(), vec![(skald_model::Labels::empty(), 10)]);
-    let batch = pb::UsageBatch { id: 1, table: meter.take().encode().into() };
+    let batch = pb::UsageBatch { id: 1, table: meter.take().encode().into(), ..Default::default() };
     for (hour, expect) in [(23, 0), (24, 10), (47, 20), (48, 20)] {
         let clock = skald_runtime::Clock::fixed(hour * HOUR_NS);
         let usage = UsageService::new(gateway.clone(), cluster.store.clone(), clock, 1 << 30, &mut Default::default());
@@ -61,6 +61,39 @@ async fn batches_count_once_across_retries_days_and_restarts() {
         usage.clone().run(shutdown).await;
         assert!(usage.record(pb::UsageBatch { id: 2, ..batch.clone() }).await.is_err());
         assert_eq!(received_on_day_one(&usage).await, expect);
+    }
+    gateway.shutdown().await;
+}
+
+#[tokio::test]
+async fn refusals_of_today_and_yesterday_count_once_and_apart_from_usage() {
+    let cluster = Cluster::new();
+    let gateway = cluster.starting_with(cluster.store.clone(), GatewayConfig::default());
+    let meter = Meter::of(Kind::Refusals, 1 << 30);
+    for tenant in ["t", "u"] {
+        let tenant = skald_model::TenantId::new(tenant).unwrap();
+        meter.refused(Some(&tenant), Refusal::new(Reason::LineTooLong), Amount::of_lines(1, 10));
+    }
+    let batch = pb::UsageBatch { id: 1, refusals: meter.take().encode().into(), ..Default::default() };
+    let damaged = skald_catalog::keys::refusals_key(1, u64::MAX);
+    cluster.store.put(&damaged, "damaged".into()).await.unwrap();
+    for (hour, expect) in [(24, 1), (47, 2), (48, 3), (72, 2)] {
+        let clock = skald_runtime::Clock::fixed(hour * HOUR_NS);
+        let usage = UsageService::new(gateway.clone(), cluster.store.clone(), clock, 1 << 30, &mut Default::default());
+        let recorded = async || {
+            let tables = usage.refusals(pb::RefusalsRequest { tenants: vec!["t".into()] }).await.unwrap();
+            let mut report = RefusalReport::new(0..99, None);
+            assert!(tables.days.iter().all(|table| report.add_day(table.day, &table.encoded)));
+            (report.finish(0).reasons[0].amount.lines, tables.unreadable.contains(&damaged))
+        };
+        usage.record(batch.clone()).await.unwrap();
+        usage.record(batch.clone()).await.unwrap();
+        assert_eq!(recorded().await, (expect, hour < 72));
+        let shutdown = tokio_util::sync::CancellationToken::new();
+        shutdown.cancel();
+        usage.clone().run(shutdown).await;
+        assert_eq!(recorded().await, (expect, hour < 72));
+        assert_eq!(usage.list(pb::UsageDays { first: 0, last: 9 }).await.unwrap(), []);
     }
     gateway.shutdown().await;
 }

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use skald_usage::{DAY_HOURS, HOUR_NS, INCREMENT_ID_MIN, Table};
-use skald_wire::{RpcError, pb};
+use skald_usage::{DAY_HOURS, HOUR_NS, INCREMENT_ID_MIN, Kind, Table};
+use skald_wire::RpcError;
 
 /// An increment up to this size in memory, about 600 streams, always stays open.
 const SMALL_BYTES: usize = 512 << 10;
@@ -27,8 +27,12 @@ struct Day {
 impl Day {
     /// True if the bucket has all of the increment, and writing it again would cost more than the new batches did.
     /// Streams that go on keep an increment open, and streams that have ended close it.
-    fn is_finished(&self) -> bool {
-        self.batches == self.saved_batches && self.table.memory_bytes() > SMALL_BYTES + self.earlier_bytes
+    ///
+    /// Nothing merges tables of refusals, so they stay open: a flood would leave hundreds for each report to read.
+    fn is_finished(&self, kind: Kind) -> bool {
+        kind == Kind::Usage
+            && self.batches == self.saved_batches
+            && self.table.memory_bytes() > SMALL_BYTES + self.earlier_bytes
     }
 }
 
@@ -42,6 +46,7 @@ pub(super) struct Unsaved {
 
 #[derive(Default)]
 pub(super) struct DailyTables {
+    kind: Kind,
     days: BTreeMap<u32, Day>,
     recent: VecDeque<u64>,
     table_bytes_max: usize,
@@ -49,25 +54,29 @@ pub(super) struct DailyTables {
 }
 
 impl DailyTables {
-    pub(super) fn new(memory_limit: u64) -> Self {
-        Self { table_bytes_max: Table::bytes_max(memory_limit), ..Self::default() }
+    pub(super) fn new(kind: Kind, memory_limit: u64) -> Self {
+        Self { kind, table_bytes_max: kind.table_bytes_max(memory_limit), ..Self::default() }
     }
 
-    /// Adds a batch to the hour of `now_ns`.
-    pub(super) fn record(&mut self, batch: &pb::UsageBatch, now_ns: i64) -> Result<(), RpcError> {
-        if self.recent.contains(&batch.id) {
+    /// Adds the batch `id` to the hour of `now_ns`.
+    pub(super) fn record(&mut self, id: u64, encoded: &[u8], now_ns: i64) -> Result<(), RpcError> {
+        if self.recent.contains(&id) {
             return Ok(());
         }
         if self.is_closed {
             return Err(RpcError::Unavailable("the index gateway is shutting down".into()));
         }
-        let counts =
-            Table::decode(&batch.table, |_| true).ok_or_else(|| RpcError::Invalid("unreadable usage".into()))?;
-        self.recent.push_front(batch.id);
+        let counts = Table::decode_as(self.kind, encoded, |_| true)
+            .ok_or_else(|| RpcError::Invalid("unreadable usage".into()))?;
+        self.recent.push_front(id);
         self.recent.truncate(RECENT_MAX);
         let hour = now_ns.max(0) / HOUR_NS;
         let day = self.days.entry((hour / DAY_HOURS) as u32);
-        let day = day.or_insert_with(|| Day { id: rand::random_range(INCREMENT_ID_MIN..=u64::MAX), ..Day::default() });
+        let day = day.or_insert_with(|| Day {
+            id: rand::random_range(INCREMENT_ID_MIN..=u64::MAX),
+            table: Table::of(self.kind),
+            ..Day::default()
+        });
         day.recent_bytes += counts.memory_bytes();
         day.table.merge(counts, (hour % DAY_HOURS) as usize);
         day.table.shrink_to(self.table_bytes_max);
@@ -78,6 +87,11 @@ impl DailyTables {
     /// Refuses further batches, so that their senders turn to another gateway.
     pub(super) fn close(&mut self) {
         self.is_closed = true;
+    }
+
+    /// Forgets the tables before `day`, saved or not.
+    pub(super) fn forget_before(&mut self, day: u32) {
+        self.days.retain(|number, _| *number >= day);
     }
 
     /// The day and id of each table.
@@ -94,7 +108,7 @@ impl DailyTables {
         for day in self.days.values_mut() {
             day.earlier_bytes = std::mem::take(&mut day.recent_bytes);
         }
-        self.days.retain(|_, day| !day.is_finished());
+        self.days.retain(|_, day| !day.is_finished(self.kind));
         let changed = self.days.iter().filter(|(_, day)| day.batches > day.saved_batches);
         changed
             .map(|(number, day)| Unsaved {
@@ -110,7 +124,9 @@ impl DailyTables {
     /// there. A later batch for a forgotten table begins a new increment.
     pub(super) fn mark_saved(&mut self, saved_day: u32, batches: u64) {
         self.days.entry(saved_day).and_modify(|day| day.saved_batches = batches);
-        self.days.retain(|number, day| day.batches > day.saved_batches || (*number == saved_day && !day.is_finished()));
+        self.days.retain(|number, day| {
+            day.batches > day.saved_batches || (*number == saved_day && !day.is_finished(self.kind))
+        });
     }
 }
 
@@ -125,16 +141,16 @@ mod tests {
 
     /// Saves once a minute, in which the pods of that minute have sent. Returns the bytes written and the objects.
     fn saved(minutes: impl Iterator<Item = Range<u64>>) -> (usize, usize) {
-        let mut tables = DailyTables::new(1 << 40);
+        let mut tables = DailyTables::new(Kind::Usage, 1 << 40);
         let mut bucket = BTreeMap::new();
         let mut written = 0;
         let mut sent = Table::default();
         for (id, pods) in (0..).zip(minutes) {
             let meter = Meter::new(1 << 40);
             let streams = pods.map(|pod| (Labels::from_pairs([("pod", pod.to_string().as_str())]), 1));
-            meter.received(&TenantId::new("t").unwrap(), streams.collect());
+            meter.received(&TenantId::new("t").unwrap(), streams);
             let counts = meter.take();
-            tables.record(&pb::UsageBatch { id, table: counts.encode().into() }, 0).unwrap();
+            tables.record(id, &counts.encode(), 0).unwrap();
             sent.merge(counts, 0);
             for unsaved in tables.begin_save() {
                 written += Table::decoding_bytes(&unsaved.encoded);

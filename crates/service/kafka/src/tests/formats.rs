@@ -158,6 +158,7 @@ async fn poison_records_are_counted_and_skipped() {
         let outcome = fixture.attempt(&messages, StoredBelow::new()).await;
         let found = (outcome.next, fixture.rows().len(), fixture.outcomes("processed"), fixture.outcomes(expect));
         assert_eq!(found, (3, 2, Some(2), Some(1)), "{format} {expect}");
+        assert_eq!(*fixture.store.skipped.lock(), [(skald_model::TenantId::new(org).ok(), expect)]);
     }
 }
 

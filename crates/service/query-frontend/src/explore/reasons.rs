@@ -2,11 +2,12 @@
 //!
 //! They come from small queries under the caller's own scope and limits, so they tell nothing of hidden streams or
 //! deleted lines. `conditions` takes a query apart, `near_miss` rewrites its search, `other_times` looks outside its
-//! range, and `wording` has the messages.
+//! range, `refused` asks the record of refusals, and `wording` has the messages.
 
 mod conditions;
 mod near_miss;
 mod other_times;
+mod refused;
 mod wording;
 
 use skald_logql::{
@@ -63,7 +64,10 @@ impl<'a> Inquiry<'a> {
             .await?
             .add_to(&mut inner);
         let reasons = match &expr {
-            Expr::Log(log) => Vec::from_iter(inquiry.with_suggestion(log).await?),
+            Expr::Log(log) => match inquiry.with_suggestion(log).await? {
+                Some(reason) => inquiry.with_refusals(log, reason).await,
+                None => Vec::new(),
+            },
             Expr::Metric(metric) => inquiry.of_metric(metric).await?,
         };
         // The others would name the filters that have taken the place of an inner query without values.
@@ -77,7 +81,7 @@ impl<'a> Inquiry<'a> {
         for range in ranges.iter().take(SELECTORS_MAX) {
             let (inquiry, log) = (self.windows_of(range), &range.range.selector);
             if let Some(reason) = inquiry.of_log(log).await? {
-                return Ok(vec![reason]);
+                return Ok(inquiry.with_refusals(log, reason).await);
             }
             if let Some(unwrap) = &range.range.unwrap
                 && let Some(reason) = inquiry.of_absent(&Field::label(log.clone(), &unwrap.label)).await?
@@ -122,7 +126,7 @@ impl<'a> Inquiry<'a> {
             if let Some(hint) = MetadataHint::find(&self.engine.dispatcher, self.request, log, range).await {
                 return Ok(Some(Reason::is_metadata(&hint)));
             }
-            return self.of_selector(&selector).await.map(Some);
+            return Ok(Some(self.of_selector(&selector).await?.without_streams()));
         }
         let conditions = conditions::of(log, CONDITIONS_MAX);
         for condition in &conditions {

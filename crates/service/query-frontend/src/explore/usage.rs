@@ -27,7 +27,7 @@ use crate::{
     request::{self, RequestContext, Scope},
 };
 
-const ROWS_DEFAULT: i64 = 100;
+pub(super) const ROWS_DEFAULT: i64 = 100;
 const LABELS_MAX: usize = 16;
 
 /// Tables that are fetched at the same time.
@@ -36,10 +36,10 @@ const READS_MAX: usize = 8;
 /// The longest time whose volumes one task counts.
 const VOLUME_HOURS_MAX: i64 = 31 * DAY_HOURS;
 
-const BY_STREAM: &str = "usage is kept by stream, so it leaves out the streams in which a matcher of the query or of the \
+pub(super) const BY_STREAM: &str = "is kept by stream, so it leaves out the streams in which a matcher of the query or of the \
                          user's selector would test structured metadata";
 
-type Selections = BTreeMap<TenantId, Selection>;
+pub(super) type Selections = BTreeMap<TenantId, Selection>;
 
 /// Parameters of a usage report.
 pub(crate) struct UsageRequest {
@@ -51,8 +51,7 @@ impl UsageRequest {
     /// Parses the parameters. The range starts no earlier than `earliest_ns`, and is widened to whole hours.
     pub(crate) fn parse(params: &Params, now_ns: i64, earliest_ns: i64) -> Result<Self, QueryError> {
         let (start_ns, end_ns) = request::time_range(params, now_ns)?;
-        let end = hours_up(end_ns);
-        let hours = (start_ns.max(earliest_ns).max(0) / HOUR_NS).min(end)..end;
+        let hours = whole_hours(start_ns.max(earliest_ns), end_ns);
         let step_hours = match params.get("step") {
             "" => None,
             text => Some(hours_up(params::seconds_or_duration(text).map_err(QueryError::bad_request)?).max(1)),
@@ -67,6 +66,12 @@ impl UsageRequest {
         let limit = request::positive(params, "limit", ROWS_DEFAULT)? as usize;
         Ok(Self { grouping: Grouping { hours, step_hours, by }, limit })
     }
+}
+
+/// Returns the hours since the epoch that a range touches.
+pub(super) fn whole_hours(start_ns: i64, end_ns: i64) -> Range<i64> {
+    let end = hours_up(end_ns);
+    (start_ns.max(0) / HOUR_NS).min(end)..end
 }
 
 fn hours_up(ns: i64) -> i64 {
@@ -90,9 +95,7 @@ pub(crate) async fn report_usage(
     let scope = request.scope.clone();
     let selections = engine.dispatcher.work(move || selections(&scope, &selector)).await?;
     let mut recorded = read_recorded(engine, &grouping, Some(selections.clone()), &request.memory).await?;
-    let tests_metadata =
-        |selection: &Selection| selection.matchers.iter().any(|it| request.scope.tests_metadata(it.name()));
-    recorded.warnings.extend(selections.values().any(tests_metadata).then(|| BY_STREAM.to_owned()));
+    recorded.warnings.extend(tests_metadata(&request.scope, &selections).then(|| format!("usage {BY_STREAM}")));
     let mut oldest_ns = Vec::new();
     for source in request.scope.sources() {
         let tenant = &source.tenant;
@@ -244,7 +247,7 @@ async fn count_volumes(
 }
 
 /// Returns the matchers of `selector` for each tenant that it includes, with the user's bound.
-fn selections(scope: &Scope, selector: &str) -> Result<Selections, QueryError> {
+pub(super) fn selections(scope: &Scope, selector: &str) -> Result<Selections, QueryError> {
     skald_logql::parse_matchers_allow_empty(selector)?;
     let mut selections = Selections::new();
     for (index, source) in scope.sources().iter().enumerate() {
@@ -259,6 +262,11 @@ fn selections(scope: &Scope, selector: &str) -> Result<Selections, QueryError> {
         selections.insert(source.tenant.clone(), Selection { matchers, hides_streams: !source.bound.is_open() });
     }
     Ok(selections)
+}
+
+/// Returns whether a matcher of `selections` would test structured metadata.
+pub(super) fn tests_metadata(scope: &Scope, selections: &Selections) -> bool {
+    selections.values().flat_map(|selection| &selection.matchers).any(|matcher| scope.tests_metadata(matcher.name()))
 }
 
 fn stored_request(tenant: &str, hours: &Range<i64>) -> pb::StoredRequest {

@@ -45,6 +45,7 @@ pub(crate) enum Endpoint {
     /// Volume of the whole time range.
     Volume,
     VolumeRange,
+    Refusals,
     Usage,
     UsagePatterns,
     LegacyQuery,
@@ -114,6 +115,7 @@ pub(crate) async fn handle(engine: Arc<Engine>, endpoint: Endpoint, call: Call) 
         Endpoint::Contrast => contrast(&engine, &call).await,
         Endpoint::SearchQuery => search::query(&engine, &call).await,
         Endpoint::SearchReasons => search::reasons(&engine, &call).await,
+        Endpoint::Refusals => usage::refusals(&engine, &call).await,
         Endpoint::Usage => usage::report(&engine, &call).await,
         Endpoint::UsagePatterns => usage::patterns(&engine, &call).await,
         Endpoint::Volume => volume(&engine, &call, false).await,

@@ -37,7 +37,7 @@ use super::{
 use crate::{
     engine::Engine,
     error::QueryError,
-    explore::{UsageRequest, report_usage_of_tenants},
+    explore::{RefusalsRequest, UsageRequest, report_refusals, report_usage_of_tenants, usage_body},
     metric_query::largest,
     request::{Caller, InstantRequest, MetadataBounds, Omissions, RequestContext, Scope, time_range},
 };
@@ -83,6 +83,8 @@ pub(crate) fn router(shared: Arc<RouteState>) -> Router {
         .route("/loki/api/v1/usage", read(Endpoint::Usage))
         .route("/loki/api/v1/usage/patterns", read(Endpoint::UsagePatterns))
         .route("/tenants/usage", get(usage_of_tenants))
+        .route("/loki/api/v1/refusals", read(Endpoint::Refusals))
+        .route("/tenants/refusals", get(refusals_of_tenants))
         .route("/loki/api/v1/format_query", get(format_query).post(format_query))
         .route("/api/prom/query", read(Endpoint::LegacyQuery))
         .route("/api/prom/label", read(Endpoint::LegacyLabels))
@@ -343,6 +345,17 @@ async fn usage_of_tenants(State(shared): App, uri: axum::http::Uri) -> Result<Re
         let params = Params::parse("", uri.query().unwrap_or("")).map_err(QueryError::bad_request)?;
         let memory = Budget::within(shared.memory.share(Part::Queries), u64::MAX);
         report_usage_of_tenants(&shared.engine, UsageRequest::parse(&params, shared.clock.now_ns(), 0)?, &memory).await
+    };
+    reporting.await.map(|body| json(StatusCode::OK, body)).map_err(rejection)
+}
+
+async fn refusals_of_tenants(State(shared): App, uri: axum::http::Uri) -> Result<Response, ApiError> {
+    let reporting = async {
+        let params = Params::parse("", uri.query().unwrap_or("")).map_err(QueryError::bad_request)?;
+        let memory = Budget::within(shared.memory.share(Part::Queries), u64::MAX);
+        let request = RefusalsRequest::parse(&params, shared.clock.now_ns(), 0)?;
+        let (refusals, warnings) = report_refusals(&shared.engine, None, request, &memory).await?;
+        shared.engine.dispatcher.work(move || usage_body(&refusals, &warnings)).await
     };
     reporting.await.map(|body| json(StatusCode::OK, body)).map_err(rejection)
 }

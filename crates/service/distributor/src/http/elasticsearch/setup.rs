@@ -11,12 +11,13 @@ use axum::{
     body::Body,
     extract::{Path, Request},
     http::{HeaderMap, Method, StatusCode, header},
-    middleware::{from_extractor, map_request},
+    middleware::{from_extractor_with_state, map_request},
     routing::{MethodRouter, get},
 };
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
-use skald_server::Tenant;
+
+use crate::{push::Sender, report::Reporter};
 
 /// The reported version. Clients choose their request format by it, and from version 8 on they send no mapping types.
 const VERSION: &str = "8.19.0";
@@ -34,7 +35,7 @@ const HEAD_BYTES: usize = 256;
 pub(super) const NOT_SERVED: (StatusCode, &str) =
     (StatusCode::NOT_FOUND, "of Elasticsearch's API, Skald serves only _bulk, _doc and their setup requests");
 
-pub(super) fn router() -> Router {
+pub(super) fn router(reporter: Reporter) -> Router {
     Router::new()
         .route("/elasticsearch", get(info))
         .route("/elasticsearch/", get(info))
@@ -63,7 +64,7 @@ pub(super) fn router() -> Router {
             resource(|name| json!({"component_templates": [{"name": name, "component_template": {}}]})),
         )
         // A client without a valid tenant fails when it connects, not with its first batch.
-        .route_layer(from_extractor::<Tenant>())
+        .route_layer(from_extractor_with_state::<Sender, _>(reporter))
 }
 
 async fn info() -> Json<Value> {

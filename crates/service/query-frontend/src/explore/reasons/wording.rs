@@ -12,6 +12,7 @@ use skald_logql::{
 };
 use skald_logql_engine::LogEntries;
 use skald_model::{Direction, Timestamp};
+use skald_usage::ReasonTotal;
 
 use super::near_miss::Rewrite;
 use crate::explore::MetadataHint;
@@ -25,7 +26,7 @@ const CANDIDATES_MAX: usize = 10_000;
 /// One reason, as the API returns it.
 #[derive(Debug, Serialize)]
 pub(crate) struct Reason {
-    /// `no_lines`, `no_field`, `no_value` or `no_match`.
+    /// `no_lines`, `no_field`, `no_value`, `no_match` or `refused`.
     kind: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     field: Option<String>,
@@ -35,6 +36,9 @@ pub(crate) struct Reason {
     /// The time of a line outside the range, in nanoseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     timestamp: Option<String>,
+    /// Whether the selector alone has no lines in the range.
+    #[serde(skip)]
+    lacks_streams: bool,
 }
 
 /// A query like the empty one that finds lines.
@@ -48,7 +52,31 @@ struct Suggestion {
 
 impl Reason {
     fn new(kind: &'static str, field: Option<&str>, message: String) -> Self {
-        Self { kind, field: field.map(str::to_owned), message, suggestion: None, timestamp: None }
+        Self { kind, field: field.map(str::to_owned), message, suggestion: None, timestamp: None, lacks_streams: false }
+    }
+
+    pub(super) fn without_streams(self) -> Self {
+        Self { lacks_streams: true, ..self }
+    }
+
+    pub(super) fn lacks_streams(&self) -> bool {
+        self.lacks_streams
+    }
+
+    pub(super) fn has_timestamp(&self) -> bool {
+        self.timestamp.is_some()
+    }
+
+    pub(super) fn refused(selector: &str, ReasonTotal { reason, amount, message, .. }: &ReasonTotal) -> Self {
+        Self::new("refused", None, format!("Skald has refused {amount} of {} ({reason}). {message}", excerpt(selector)))
+    }
+
+    pub(super) fn maybe_refused(ReasonTotal { reason, amount, message, .. }: &ReasonTotal) -> Self {
+        Self::new(
+            "refused",
+            None,
+            format!("Skald has refused {amount} whose streams are unknown ({reason}). {message}"),
+        )
     }
 
     /// Returns true if no stream has lines, whatever the stages are.

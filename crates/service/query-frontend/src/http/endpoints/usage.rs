@@ -1,4 +1,4 @@
-//! Endpoints for usage: bytes by label, and the patterns with the most bytes.
+//! Endpoints for usage: bytes by label, the patterns with the most bytes, and refusals.
 
 use bytes::Bytes;
 use skald_logql::Expr;
@@ -7,18 +7,28 @@ use super::{Call, encode, parsed_with};
 use crate::{
     engine::Engine,
     error::{QueryError, unexpected_outcome},
-    explore::{UsageRequest, costly_patterns, report_usage, usage_body},
+    explore::{RefusalsRequest, UsageRequest, costly_patterns, report_refusals, report_usage, usage_body},
     request::{RangeRequest, check},
 };
 
 pub(super) async fn report(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
-    // `max_query_length` does not apply, because a report is made of sums.
-    let earliest_ns = match call.request.limits.max_query_lookback.as_nanos() {
+    let parameters = UsageRequest::parse(&call.params, call.now_ns, earliest_ns(call))?;
+    report_usage(engine, &call.request, selector(call), parameters).await.map(Bytes::from)
+}
+
+pub(super) async fn refusals(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
+    let parameters = RefusalsRequest::parse(&call.params, call.now_ns, earliest_ns(call))?;
+    let selected = (call.request.scope.clone(), selector(call));
+    let (refusals, warnings) = report_refusals(engine, Some(selected), parameters, &call.request.memory).await?;
+    encode(engine, move || usage_body(&refusals, &warnings)).await
+}
+
+/// `max_query_length` does not apply, because a report is made of sums.
+fn earliest_ns(call: &Call) -> i64 {
+    match call.request.limits.max_query_lookback.as_nanos() {
         0 => 0,
         lookback_ns => call.now_ns.saturating_sub(lookback_ns),
-    };
-    let parameters = UsageRequest::parse(&call.params, call.now_ns, earliest_ns)?;
-    report_usage(engine, &call.request, selector(call), parameters).await.map(Bytes::from)
+    }
 }
 
 pub(super) async fn patterns(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {

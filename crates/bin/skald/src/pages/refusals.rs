@@ -1,0 +1,63 @@
+//! The part of `/status` with the refusals of the whole cluster.
+
+use std::{sync::Arc, time::Duration};
+
+use skald_runtime::blocking;
+use skald_server::Markup;
+use skald_usage::{RefusalReport, Refusals};
+use skald_wire::api::read_refusals;
+use tokio::time::timeout;
+
+use crate::{shared::Shared, usage};
+
+/// The page must also open while the bucket is down.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Number of tenants that are named for each reason.
+const TENANTS_MAX: usize = 5;
+
+pub(super) async fn render(shared: Arc<Shared>) -> Markup {
+    let unknown = |cause: &str| Markup::paragraph(&format!("The refusals of the cluster are unknown: {cause}"));
+    let tables = match timeout(TIMEOUT, read_refusals(&usage::gateways(shared), Vec::new())).await {
+        Ok(Ok(tables)) => tables,
+        Ok(Err(error)) => return unknown(&format!("no index gateway of this version reports them. {error}")),
+        Err(_) => return unknown("the index gateway does not answer in time."),
+    };
+    let rendering = blocking(move || {
+        let mut report = RefusalReport::new(0..i64::from(u32::MAX), None);
+        let added = tables.days.iter().filter(|table| report.add_day(table.day, &table.encoded)).count();
+        let is_complete = added == tables.days.len() && tables.unreadable.is_empty();
+        let warning = (!is_complete).then(|| Markup::paragraph("A part of the record of refusals is unreadable."));
+        [table(&report.finish(usize::MAX))].into_iter().chain(warning).collect()
+    });
+    rendering.await.unwrap_or_else(|error| unknown(&error.to_string()))
+}
+
+fn table(refusals: &Refusals) -> Markup {
+    if refusals.reasons.is_empty() {
+        return Markup::paragraph("The cluster has refused no line today or yesterday (UTC).");
+    }
+    let rows = refusals.reasons.iter().map(|total| {
+        let of_reason =
+            refusals.rows.iter().filter(|row| (&row.reason, row.retryable) == (&total.reason, total.retryable));
+        let last_hour = of_reason.clone().filter_map(|row| Some(row.hours.last()?.0)).max().unwrap_or_default();
+        let last_hour = jiff::Timestamp::from_second(last_hour).unwrap_or_default().strftime("%F %R").to_string();
+        let mut tenants = Vec::new();
+        for tenant in of_reason.map(|row| row.tenant.as_str()).filter(|tenant| !tenant.is_empty()) {
+            if tenants.contains(&tenant) {
+                continue;
+            }
+            if tenants.len() == TENANTS_MAX {
+                tenants.push("…");
+                break;
+            }
+            tenants.push(tenant);
+        }
+        let cells = [&total.reason, &total.amount.to_string(), &last_hour, &tenants.join(", "), &total.message];
+        Markup::row(None, cells.map(Markup::text))
+    });
+    let headers = ["Reason", "Not stored", "Last hour (UTC)", "Tenants", "Cause and remedy"];
+    let title =
+        "Refusals and drops in the whole cluster, today and yesterday. skaldctl refusals lists a tenant's streams.";
+    Markup::from_iter([Markup::paragraph(title), Markup::table(&headers, rows)])
+}

@@ -1,0 +1,122 @@
+//! The record of refusals.
+
+use skald_model::{Labels, TenantId};
+use skald_usage::{RefusalReport, Selection};
+
+use super::{Behaviour, NOW, World, body, limits, push, push_to, stream_body};
+use crate::Distributor;
+
+/// Returns the sorted rows of the tenant.
+fn recorded(distributor: &Distributor) -> Vec<String> {
+    let mut report = RefusalReport::new(0..1, Some([(TenantId::new("t").unwrap(), Selection::default())].into()));
+    assert!(report.add_day(0, &distributor.refusals().take().encode()));
+    let rows = report.finish(100).rows.into_iter().map(|row| {
+        let (labels, fate) = (Labels::from_pairs(&row.labels), if row.retryable { "retry" } else { "lost" });
+        format!("{labels} {}:{} {fate} {}, {} B", row.reason, row.rule, row.amount, row.amount.bytes)
+    });
+    let mut rows: Vec<_> = rows.collect();
+    rows.sort();
+    rows
+}
+
+#[tokio::test]
+async fn an_accepted_push_leaves_nothing() {
+    let (distributor, _) = World::default().distributor();
+    assert_eq!(push(&distributor, body(&[("a", "x")])).await.0, 204);
+    assert_eq!(distributor.refusals().memory_bytes(), 0);
+}
+
+#[tokio::test]
+async fn dropped_streams_have_the_labels_that_a_query_would_show() {
+    const MASK: &str = r"{name: m, action: replace, regex: 'secret-\d'}";
+    const DROP: &str = "{name: d, action: drop, selector: '{}'}";
+    const UNLABEL: &str = "{action: labeldrop, regex: key}";
+    let masked = r#"{app="a", key="<redacted>"}"#;
+    for (rules, labels) in [
+        (format!("{DROP}, {MASK}"), masked),
+        (format!("{MASK}, {DROP}"), masked),
+        (
+            format!(
+                "{DROP}, {{name: r, action: rename, from: key, to: pw}}, {{name: m, action: replace, fields: [pw]}}"
+            ),
+            r#"{app="a", pw="<redacted>"}"#,
+        ),
+        (format!("{DROP}, {{name: r, action: relabel, relabel_configs: [{UNLABEL}]}}"), r#"{app="a"}"#),
+        (
+            format!(
+                "{{name: d, action: relabel, relabel_configs: [{{action: drop, source_labels: [app], regex: a}}, {UNLABEL}]}}"
+            ),
+            r#"{app="a"}"#,
+        ),
+    ] {
+        let (distributor, _) =
+            World { limits: limits(&format!("ingestion_rules: [{rules}]")), ..World::default() }.distributor();
+        assert_eq!(push(&distributor, stream_body("app=a key=secret-1", NOW, &["x", "yz"])).await.0, 204);
+        assert_eq!(recorded(&distributor), [format!("{labels} dropped_by_rule:d lost 2 lines, 3 B")], "{rules}");
+    }
+}
+
+#[tokio::test]
+async fn all_lines_of_a_push_that_comes_again_count_as_attempts() {
+    const LIMITS: &str = r#"max_line_size: 5, ingestion_rules: [{name: d, action: drop, selector: '{app="c"}'}]"#;
+    let entries = [("a", "ok"), ("a", "too long"), ("b", "fine"), ("c", "x")];
+    let cases: [(Behaviour, &str, u16, &[(&str, &str, &str)]); 6] = [
+        (Behaviour::Store, "", 400, &[]),
+        (Behaviour::Fail, "", 500, &[("a", "unavailable", "2"), ("b", "unavailable", "4")]),
+        (Behaviour::RejectOnly("b"), "", 429, &[("b", "stream_limit", "4")]),
+        (
+            Behaviour::Store,
+            "ingestion_burst_size_mb: 0.000001",
+            429,
+            &[("a", "rate_limited", "2"), ("b", "rate_limited", "4")],
+        ),
+        (
+            Behaviour::Store,
+            "block_ingestion_until: '2100-01-01T00:00:00Z'",
+            260,
+            &[("a", "blocked_ingestion", "2"), ("b", "blocked_ingestion", "4")],
+        ),
+        (
+            Behaviour::Fail,
+            "demote_labels: {names: [app]}",
+            500,
+            &[("a", "unavailable", "2"), ("b", "unavailable", "4")],
+        ),
+    ];
+    for (ingesters, more, status, failed) in cases {
+        let (distributor, _) =
+            World { limits: limits(&format!("{LIMITS}, {more}")), ingesters, ..World::default() }.distributor();
+        assert_eq!(push(&distributor, body(&entries)).await.0, status, "{more}");
+        let fate = if status >= 429 { "retry" } else { "lost" };
+        let failed =
+            failed.iter().map(|(app, reason, bytes)| format!(r#"{{app="{app}"}} {reason}: {fate} 1 line, {bytes} B"#));
+        let mut expect: Vec<_> = failed.collect();
+        expect.push(format!(r#"{{app="a"}} line_too_long: {fate} 1 line, 8 B"#));
+        expect.push(format!(r#"{{app="c"}} dropped_by_rule:d {fate} 1 line, 1 B"#));
+        expect.sort();
+        assert_eq!(recorded(&distributor), expect, "{ingesters:?} {more}");
+    }
+}
+
+#[tokio::test]
+async fn a_stream_above_its_rate_repeats_the_push_unless_each_entry_has_a_result() {
+    let limits = limits(
+        r#"per_stream_rate_limit: 1, per_stream_rate_limit_burst: 1, ingestion_rules: [{name: d, action: drop, selector: '{} |= "noise"'}]"#,
+    );
+    let (distributor, _) = World { limits, ..World::default() }.distributor();
+    let fates = || Vec::from_iter(recorded(&distributor).iter().map(|row| row.contains(" retry ")));
+    assert_eq!(push(&distributor, body(&[("a", "noise"), ("a", "fast")])).await.0, 429);
+    assert_eq!(fates(), [true, true]);
+    let bulk = ["noise", "fast"].map(|text| format!("{{\"create\":{{}}}}\n{{\"message\":\"{text}\"}}\n")).concat();
+    assert_eq!(push_to(&distributor, "/elasticsearch/logs/_bulk", bulk).await.0, 200);
+    assert_eq!(fates(), [false, true]);
+}
+
+#[tokio::test]
+async fn a_push_that_is_not_read_counts_once() {
+    let (distributor, _) = World::default().distributor();
+    assert_eq!(push(&distributor, "{\"streams\":".to_owned()).await.0, 400);
+    assert_eq!(push(&distributor, "x".repeat(2000)).await.0, 413);
+    let expect = ["{} request_body_too_large: lost 1 push, 1001 B", "{} unreadable_body: lost 1 push, 11 B"];
+    assert_eq!(recorded(&distributor), expect);
+}

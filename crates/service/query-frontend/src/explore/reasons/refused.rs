@@ -1,0 +1,38 @@
+//! The refused and dropped lines that a query might have found.
+
+use std::time::Duration;
+
+use skald_logql::LogExpr;
+use tokio::time::timeout;
+
+use super::{Inquiry, wording::Reason};
+use crate::explore::{RefusalsRequest, report_refusals};
+
+/// The other reasons are useful without the record, which needs the bucket.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Number of reasons for refusals that are told.
+const TOLD_MAX: usize = 3;
+
+impl Inquiry<'_> {
+    /// Returns the `reason` why `log` finds nothing, and the refusals of its streams.
+    pub(super) async fn with_refusals(self, log: &LogExpr, reason: Reason) -> Vec<Reason> {
+        let mut log = log.clone();
+        log.move_to_filters(&|name| self.request.scope.tests_metadata(name));
+        let selector = LogExpr { matchers: log.matchers, stages: Vec::new() }.to_string();
+        let request = RefusalsRequest::of_query(self.start_ns, self.end_ns);
+        let selected = (self.request.scope.clone(), selector.clone());
+        let reporting = report_refusals(self.engine, Some(selected), request, &self.request.memory);
+        let Ok(Ok((refusals, _))) = timeout(TIMEOUT, reporting).await else { return vec![reason] };
+
+        let certain = refusals.reasons.iter().take(TOLD_MAX).map(|total| Reason::refused(&selector, total));
+        if !reason.lacks_streams() {
+            return [reason].into_iter().chain(certain).collect();
+        }
+        if refusals.reasons.is_empty() {
+            return [reason].into_iter().chain(refusals.unattributed.first().map(Reason::maybe_refused)).collect();
+        }
+        // It would mislead to say that there is no such stream.
+        certain.chain(reason.has_timestamp().then_some(reason)).collect()
+    }
+}
