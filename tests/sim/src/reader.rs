@@ -96,8 +96,8 @@ async fn query_ingesters(world: &World, selector: Selector) -> Option<(Vec<Row>,
     let queried = set.members.iter().map(|member| (member::number(&member.instance.id), member.lost_rows));
     let mut queried: Vec<(usize, bool)> = queried.collect();
     if world.variant == Variant::AskReplicaSetOnly {
-        let tokens =
-            selector.streams().map(|stream| rows::labels(selector.tenant, stream).ring_token(TENANTS[selector.tenant]));
+        let hashes = selector.streams().map(|stream| rows::labels(selector.tenant, stream).hash64());
+        let tokens = hashes.map(|hash| skald_ring::stream_token(TENANTS[selector.tenant], hash));
         let replicas = tokens.filter_map(|token| view.replicas_for_write(token).ok());
         let replicas: Vec<usize> =
             replicas.flat_map(|set| set.targets).map(|target| member::number(&target.id)).collect();

@@ -37,7 +37,7 @@ pub(crate) struct Row {
 impl Row {
     /// The ring token of its stream.
     pub(crate) fn ring_token(&self) -> u32 {
-        labels(self.tenant, self.stream).ring_token(TENANTS[self.tenant])
+        skald_ring::stream_token(TENANTS[self.tenant], labels(self.tenant, self.stream).hash64())
     }
 }
 

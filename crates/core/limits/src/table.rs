@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use skald_model::TenantId;
+use skald_model::{Labels, TenantId};
 
 use crate::Limits;
 
@@ -40,6 +40,15 @@ impl LimitsTable {
     pub fn tenants(&self) -> impl Iterator<Item = (&TenantId, &Arc<Limits>)> {
         self.tenants.iter()
     }
+
+    /// A hash of every tenant's `ingestion_tenant_shard_size`, which processes can compare. It is never 0.
+    pub fn shard_sizes_hash(&self) -> u32 {
+        let default = self.default.ingestion_tenant_shard_size;
+        let sizes = self.tenants().map(|(tenant, limits)| (tenant.as_str(), limits.ingestion_tenant_shard_size));
+        // No tenant has this name.
+        let sizes = sizes.filter(|&(_, size)| size != default).chain([("|", default)]);
+        Labels::from_pairs(sizes.map(|(tenant, size)| (tenant, size.to_string()))).hash64() as u32 | 1
+    }
 }
 
 #[cfg(test)]
@@ -55,5 +64,16 @@ mod tests {
         assert_eq!(table.for_tenant(&a).max_query_series, 7);
         assert_eq!(table.for_tenant(&b).max_query_series, 500);
         assert_eq!(table.tenants().count(), 1);
+    }
+
+    #[test]
+    fn only_shard_sizes_change_their_hash() {
+        let sized = |ingestion_tenant_shard_size| Limits { ingestion_tenant_shard_size, ..Limits::default() };
+        let hash = |default, tenant, own| {
+            LimitsTable::with_tenants(sized(default), [(TenantId::new(tenant).unwrap(), sized(own))]).shard_sizes_hash()
+        };
+        assert_eq!(hash(6, "a", 6), LimitsTable::new(sized(6)).shard_sizes_hash());
+        let hashes = [hash(6, "a", 6), hash(3, "a", 3), hash(6, "a", 3), hash(6, "b", 3), hash(3, "a", 6)];
+        assert_eq!(std::collections::HashSet::from(hashes).len(), hashes.len());
     }
 }

@@ -4,7 +4,8 @@
 //! message    := 0x01 count record* count watermark* count generation*
 //! record     := len { ring id addr http_addr zone state:u8 flags:u8 token:u32le registered stamp heartbeat
 //!                     [read_only_since] [writer last_seq] version protocol [earlier writer and seq]
-//!                     [flushed] [lost flushed and ended] [login:32 bytes] wal_position [more_flags:u8] unknown* }
+//!                     [flushed] [lost flushed and ended] [login:32 bytes] wal_position [more_flags:u8]
+//!                     [shard_sizes] unknown* }
 //! watermark  := writer seq            generation := shard number
 //! ```
 //! Strings are length-prefixed and numbers are LEB128. Unknown bytes at the end of a record are ignored, so a newer

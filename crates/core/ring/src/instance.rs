@@ -129,6 +129,8 @@ pub struct Instance {
     /// True while it has no unflushed rows and takes none: during its first start, and from a stop that flushed all
     /// until it is ACTIVE again.
     pub holds_nothing: bool,
+    /// A hash of the tenants' shard sizes under which it got all its unflushed rows; 0 when unknown.
+    pub shard_sizes: u32,
 }
 
 /// A period in which a member accepted rows that were only in its log. Both ends are in ms since the epoch by its
@@ -206,6 +208,7 @@ impl Instance {
             version: String::new(),
             protocol: 0,
             holds_nothing: false,
+            shard_sizes: 0,
         }
     }
 

@@ -53,7 +53,7 @@ pub use identity::{ADDRESSED_PREFIX, CLUSTER_HEADER, Callee, ClusterTag, INCARNA
 pub use instance::{Instance, InstanceError, LostLog, RECORD_BYTES_MAX, Rival, State, token_for};
 pub use item::Item;
 pub use missing_logs::MissingLog;
-pub use placement::tenant_key;
+pub use placement::{stream_token, tenant_key};
 pub use protocol::{OldMember, PROTOCOL};
 pub use quorum::{Progress, QuorumTracker, ReadTracker};
 pub use read_quorum::{NoQuorum, ReadQuorum};

@@ -89,6 +89,18 @@ impl Rings {
         self.missing_logs(u64::MAX, config, |instance| instance.state != State::Left)
     }
 
+    /// Whether a silent or forgotten ingester may have the last replicas of rows that `own` has lost. Without the record of
+    /// that loss, the other ingester would count as a failure that replication tolerates.
+    pub fn shares_loss_with_absent(&self, own: &Instance, now_ms: u64, config: &RingConfig) -> bool {
+        let timeout_ms = config.heartbeat_timeout.as_millis() as u64;
+        let absent = self.records(INGESTER_RING).filter(|record| match record.instance.state {
+            State::Left => record.instance.has_unsealed_log(),
+            _ => now_ms.saturating_sub(record.seen_ms) > timeout_ms,
+        });
+        let holders = absent.map(|record| &*record.instance).filter(|other| !other.holds_nothing);
+        config.replication_factor > 1 && own.unresolved_loss(holders, timeout_ms).is_some()
+    }
+
     /// Returns the number of volumes that were lost since `since_ms`, provided that replicas had time to flush between
     /// these losses. Returns `None` if too many were lost at once.
     pub fn volumes_lost_in_turn(&self, since_ms: u64, config: &RingConfig) -> Option<usize> {

@@ -10,12 +10,20 @@
 //! instance that registered first keeps the token.
 
 use crate::{Instance, State};
+use smallvec::SmallVec;
 use std::{collections::HashMap, sync::Arc};
-use xxhash_rust::xxh3::xxh3_64_with_seed;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// Returns a tenant's shuffle shard key. Its keyspace is separate from that of stream tokens.
 pub fn tenant_key(tenant: &str) -> u64 {
     xxh3_64_with_seed(tenant.as_bytes(), 0x7465_6e61_6e74)
+}
+
+/// Returns the ring token of `tenant`'s stream whose labels have this [hash](skald_model::Labels::hash64).
+pub fn stream_token(tenant: &str, labels_hash: u64) -> u32 {
+    let mut bytes: SmallVec<[u8; 64]> = SmallVec::from_slice(tenant.as_bytes());
+    bytes.extend_from_slice(&labels_hash.to_le_bytes());
+    (xxh3_64(&bytes) >> 32) as u32
 }
 
 /// Spreads a 32-bit key over 64 bits, once per lookup.

@@ -20,6 +20,7 @@ const FLAG_LOGIN: u8 = 128;
 
 /// In the second byte of flags.
 const FLAG_HOLDS_NOTHING: u8 = 1;
+const FLAG_SHARD_SIZES: u8 = 2;
 
 /// Encodes one record, without a length prefix.
 pub(crate) fn encode_record(ring: &str, instance: &Instance) -> Vec<u8> {
@@ -65,9 +66,13 @@ pub(crate) fn encode_record(ring: &str, instance: &Instance) -> Vec<u8> {
     }
     out.extend(instance.login.iter().flatten());
     put_u64(&mut out, instance.wal_position);
-    let more_flags = flag(instance.holds_nothing, FLAG_HOLDS_NOTHING);
+    let more_flags =
+        flag(instance.holds_nothing, FLAG_HOLDS_NOTHING) | flag(instance.shard_sizes != 0, FLAG_SHARD_SIZES);
     if more_flags != 0 {
         out.push(more_flags);
+    }
+    if instance.shard_sizes != 0 {
+        put_u64(&mut out, u64::from(instance.shard_sizes));
     }
     out
 }
@@ -100,6 +105,7 @@ pub(crate) fn decode_record(bytes: &[u8]) -> Option<(&str, Instance)> {
     // Older versions end the record here, also when they pass on a newer one.
     let wal_position = if reader.remaining() > 0 { reader.u64()? } else { 0 };
     let more_flags = reader.u8().unwrap_or(0);
+    let shard_sizes = if more_flags & FLAG_SHARD_SIZES != 0 { reader.u32()? } else { 0 };
     let instance = Instance {
         id,
         incarnation,
@@ -125,6 +131,7 @@ pub(crate) fn decode_record(bytes: &[u8]) -> Option<(&str, Instance)> {
         version: version.to_owned(),
         protocol,
         holds_nothing: more_flags & FLAG_HOLDS_NOTHING != 0,
+        shard_sizes,
     };
     (stamp <= STAMP_MAX && instance.validate(ring).is_ok()).then_some((ring, instance))
 }

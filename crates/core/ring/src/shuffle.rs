@@ -8,15 +8,14 @@
 //! it. Only "settled" members count towards `size`: they registered before the look-back and are not read-only, so they
 //! were in placement throughout. Other members that rank before the cutoff are queried but not counted.
 //! [`Instance::registered_ms`] is the start of uninterrupted placement, which is why leaving read-only mode resets it.
-//!
-//! [`Instance::registered_ms`]: crate::Instance::registered_ms
 
 use crate::{
-    Member, RingView,
+    Instance, Member, RingView,
     placement::{score, tenant_key},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
@@ -31,16 +30,40 @@ impl RingView {
         self.shard(tenant, size, candidates, |_| true)
     }
 
+    /// Returns the members that distributors send `tenant`'s streams to: its shard, or all of a ring that is no larger.
+    pub fn for_writes(self: Arc<Self>, tenant: &str, size: usize) -> Arc<Self> {
+        if size == 0 || self.members.len() <= size {
+            return self;
+        }
+        Arc::new(self.shuffle_shard(tenant, size))
+    }
+
     /// Returns the part of the ring that may hold rows that `tenant` wrote within `lookback` before `now_ms`: the
     /// current shard, plus its members from before a join, departure or switch to read-only. `lookback` must cover the
     /// longest time a row stays in an ingester, plus clock skew. If the tenant's `size` changed, pass the largest size
     /// of that period. A `size` of 0 selects the whole ring.
     pub fn shuffle_shard_with_lookback(&self, tenant: &str, size: usize, lookback: Duration, now_ms: u64) -> Self {
-        if size == 0 {
+        let since_ms = now_ms.saturating_sub(lookback.as_millis() as u64);
+        let is_settled = |m: &Member| m.has_place && m.instance.registered_ms < since_ms;
+        // A small ring takes writes as a whole, even if one zone has more than its part of the shard.
+        if size == 0 || self.members.iter().filter(|m| is_settled(m)).count() <= size {
             return self.clone();
         }
-        let since_ms = now_ms.saturating_sub(lookback.as_millis() as u64);
-        self.shard(tenant, size, self.members.iter(), |m| m.has_place && m.instance.registered_ms < since_ms)
+        self.shard(tenant, size, self.members.iter(), is_settled)
+    }
+
+    /// Whether a member that has fallen silent may hold unflushed rows of `tenant`, whose shard has `size` members by the
+    /// settings with the hash `shard_sizes`. The rows stay however the ring and the settings change afterwards.
+    pub fn may_have_left_rows(
+        &self,
+        silent: &Instance,
+        tenant: &str,
+        size: usize,
+        shard_sizes: u32,
+        lookback: Duration,
+    ) -> bool {
+        let shard = self.shuffle_shard_with_lookback(tenant, size, lookback, silent.flushed_ms);
+        silent.shard_sizes != shard_sizes || shard.members.iter().any(|member| member.instance.id == silent.id)
     }
 
     /// Ranks `candidates` and takes them in each zone until enough of them satisfy `counts`.

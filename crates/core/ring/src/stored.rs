@@ -29,6 +29,7 @@ impl Instance {
             flushed_ms: 0,
             wal_position: 0,
             holds_nothing: false,
+            shard_sizes: 0,
             ..self.clone()
         }
     }

@@ -90,12 +90,35 @@ impl RingView {
         Ok(ReplicaSet { targets, quorum })
     }
 
-    /// A value that changes whenever streams may move between members. `None` while so many members are missing that
-    /// other members replace them.
-    pub fn placement_version(&self) -> Option<u64> {
-        let missing = self.in_placement().filter(|member| !member.takes_writes()).count();
-        let version = self.in_placement().fold(self.has_few_sets.into(), |version, member| score(member.seed, version));
-        (missing <= self.config.tolerated_failures()).then_some(version)
+    /// A value that changes whenever streams may move between members.
+    pub fn placement_version(&self) -> u64 {
+        self.in_placement().fold(self.has_few_sets.into(), |version, member| score(member.seed, version))
+    }
+
+    /// Whether the member `id` is a replica of the stream with this ring token, other than as a substitute.
+    pub fn places_on(&self, token: u32, id: &str) -> bool {
+        self.placed(spread(token)).iter().any(|member| member.instance.id == id)
+    }
+
+    /// The fraction of all streams for which [`Self::places_on`] holds. It is an upper bound if the zones are unequal and
+    /// outnumber the replicas.
+    pub fn share_of(&self, id: &str) -> f64 {
+        let Some(member) = self.in_placement().find(|member| member.instance.id == id) else { return 0.0 };
+        let (replicas, mut left) = (self.config.replication_factor, self.placed_count());
+        if !self.config.zone_awareness {
+            return f64::min(replicas as f64 / left as f64, 1.0);
+        }
+        let own_size = self.column_of(member).len();
+        let others = self.columns().iter().enumerate().filter(|(zone, _)| *zone != member.zone as usize);
+        let mut sizes: Vec<usize> = others.map(|(_, column)| column.len()).collect();
+        sizes.sort_unstable();
+        // Each replica goes to a random member of the zones that have none yet. At worst, the largest were drawn first.
+        let mut missed = 1.0;
+        for _ in 0..replicas {
+            missed *= 1.0 - own_size as f64 / left as f64;
+            left -= sizes.pop().unwrap_or(0);
+        }
+        (1.0 - missed) / own_size as f64
     }
 
     /// The number of members that streams are placed on, up or not.
@@ -130,19 +153,27 @@ impl RingView {
         set
     }
 
-    /// The positions of the members in placement that share the zone of `member`, in the order of their names. Shorter
-    /// names come first, so that the pod that a StatefulSet adds is the last.
+    /// The entry of [`Self::columns`] for the zone of `member`.
     fn column_of(&self, member: &Member) -> &[usize] {
-        let zone_of = |member: &Member| if self.config.zone_awareness { member.zone as usize } else { 0 };
-        let columns = self.columns.get_or_init(|| {
-            let mut columns = vec![Vec::new(); self.members.iter().map(zone_of).max().map_or(0, |last| last + 1)];
+        &self.columns()[self.zone_of(member)]
+    }
+
+    /// For each zone, the positions of its members in placement, in the order of their names. Shorter names come first,
+    /// so that the pod that a StatefulSet adds is the last.
+    fn columns(&self) -> &[Vec<usize>] {
+        self.columns.get_or_init(|| {
+            let zones = self.members.iter().map(|member| self.zone_of(member)).max().map_or(0, |last| last + 1);
+            let mut columns = vec![Vec::new(); zones];
             for (at, member) in self.members.iter().enumerate().filter(|(_, member)| member.has_place) {
-                columns[zone_of(member)].push(at);
+                columns[self.zone_of(member)].push(at);
             }
             columns.iter_mut().for_each(|column| column.sort_by_key(|&at| self.members[at].instance.id.len()));
             columns
-        });
-        &columns[zone_of(member)]
+        })
+    }
+
+    const fn zone_of(&self, member: &Member) -> usize {
+        if self.config.zone_awareness { member.zone as usize } else { 0 }
     }
 
     /// Replaces missing members of `set` by others of their zones, until a quorum `works`.

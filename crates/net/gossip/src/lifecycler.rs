@@ -183,6 +183,11 @@ impl Lifecycler {
         record.flushed_ms = claims.max().unwrap_or(0);
     }
 
+    /// Records [`Instance::shard_sizes`]. The next heartbeat publishes it.
+    pub fn set_shard_sizes(&self, hash: u32) {
+        self.registration.record.lock().shard_sizes = hash;
+    }
+
     /// Records the progress of the WAL. The next heartbeat publishes it.
     pub fn set_wal_position(&self, position: u64) {
         self.registration.record.lock().wal_position = position;
@@ -247,6 +252,10 @@ impl Lifecycler {
         if let Some(heartbeat_task) = heartbeat_task {
             // An error is a panic of the task, which tokio has already reported.
             let _ = heartbeat_task.await;
+        }
+        if self.registration.shares_loss_with_absent() {
+            tracing::warn!("stays in the ring, since an absent ingester may have the last copies of rows that it lost");
+            self.stay_registered_on_leave();
         }
         self.registration.record.lock().holds_nothing =
             self.registration.config.writer.is_some() && !self.holds_rows.load(Relaxed);

@@ -2314,7 +2314,7 @@ pub struct ViewRequest {
     /// The logs that the query does without, according to the caller's ring. The root may have no record of them yet.
     #[prost(message, repeated, tag = "110")]
     pub missing_logs: ::prost::alloc::vec::Vec<MissingLog>,
-    /// Whether the caller's ring shows more volumes that were lost at once than replication tolerates.
+    /// False if the caller's ring shows that more volumes than replication tolerates were lost one after the other.
     #[prost(bool, tag = "111")]
     pub volumes_lost_at_once: bool,
     /// The tenant's creation_grace_period: how far a line's timestamp can be ahead of its arrival.

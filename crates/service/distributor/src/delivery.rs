@@ -110,12 +110,7 @@ impl Delivery {
 
     /// The tenant's shard of the ingester ring.
     fn ingesters(&self, tenant: &TenantId, limits: &Limits) -> Arc<RingView> {
-        let view = (self.ingester_ring)();
-        let size = limits.ingestion_tenant_shard_size as usize;
-        if size == 0 || view.members().len() <= size {
-            return view;
-        }
-        Arc::new(view.shuffle_shard(tenant.as_str(), size))
+        (self.ingester_ring)().for_writes(tenant.as_str(), limits.ingestion_tenant_shard_size as usize)
     }
 }
 

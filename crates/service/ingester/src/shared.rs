@@ -3,15 +3,16 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
+        atomic::{AtomicBool, Ordering::Relaxed},
     },
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use skald_config::LimitsHandle;
 use skald_memory::Part;
 use skald_model::{StreamBatch, TenantId};
-use skald_ring::RingConfig;
+use skald_ring::{INGESTER_RING, RingConfig, RingView, Rings};
 use skald_runtime::Clock;
 use skald_wal::{Wal, WalDir};
 use skald_wire::RpcError;
@@ -29,7 +30,7 @@ use crate::{
     replication::Replication,
     sections::Sections,
     settings::Settings,
-    streams::{Moves, Streams},
+    streams::{StreamLimit, Streams},
     tables::Tables,
     tenant_list::TenantList,
     wal_handle::WalHandle,
@@ -70,8 +71,9 @@ pub(crate) struct Shared {
     /// Whether a burst could fill the disk between two ticks. Each push then notifies `disk_check`.
     pub(crate) disk_tight: AtomicBool,
     pub(crate) disk_check: Notify,
-    pub(crate) healthy: AtomicUsize,
-    pub(crate) moves: Moves,
+    /// The ring as of the last tick.
+    pub(crate) ring_view: Mutex<Arc<RingView>>,
+    instance_id: Arc<str>,
     push_permits: Semaphore,
     pub(crate) query_permits: Arc<Semaphore>,
 }
@@ -116,8 +118,8 @@ impl Shared {
             disk_full: AtomicBool::new(false),
             disk_tight: AtomicBool::new(false),
             disk_check: Notify::new(),
-            healthy: AtomicUsize::new(1),
-            moves: Moves::default(),
+            ring_view: Mutex::new(Arc::new(RingView::new(&Rings::new(), INGESTER_RING, 0, &ring))),
+            instance_id: instance_id.into(),
             push_permits: Semaphore::new(PUSH_BYTES_MAX),
             query_permits: Arc::new(Semaphore::new(QUERIES_MAX)),
             settings,
@@ -146,8 +148,9 @@ impl Shared {
         in_standby.into_iter().chain(self.tables.unflushed_since_ns()).min()
     }
 
-    pub(crate) fn healthy_ingesters(&self) -> usize {
-        self.healthy.load(Relaxed).max(1)
+    pub(crate) fn stream_limit(&self, tenant: &TenantId) -> Option<StreamLimit> {
+        let ring = Arc::clone(&self.ring_view.lock());
+        StreamLimit::of(tenant, &self.limits.for_tenant(tenant), ring, Arc::clone(&self.instance_id))
     }
 
     pub(crate) const fn file_bytes_max(&self) -> u64 {
@@ -155,7 +158,12 @@ impl Shared {
     }
 
     /// Calls [`Streams::admit`] for the streams of `batches` and counts the new ones in the metrics.
-    pub(crate) fn admit_streams(&self, tenant: &TenantId, batches: &[StreamBatch], limit: usize) -> Vec<bool> {
+    pub(crate) fn admit_streams(
+        &self,
+        tenant: &TenantId,
+        batches: &[StreamBatch],
+        limit: Option<&StreamLimit>,
+    ) -> Vec<bool> {
         let labels = batches.iter().map(StreamBatch::labels);
         let (admitted, created) = self.streams.admit(tenant, labels, limit, self.clock.now_ns());
         self.count_new_streams(tenant, created);
@@ -167,7 +175,7 @@ impl Shared {
         &self,
         tenant: &TenantId,
         hashes: impl Iterator<Item = u64>,
-        limit: usize,
+        limit: Option<&StreamLimit>,
     ) -> bool {
         let created = self.streams.admit_hashes(tenant, hashes, limit, self.clock.now_ns());
         self.count_new_streams(tenant, created.unwrap_or(0));

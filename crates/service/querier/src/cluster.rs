@@ -28,7 +28,6 @@ pub struct Cluster {
     /// Replication, heartbeat and zone settings of the ingester ring.
     pub ring: RingConfig,
     /// Maximum time that a row stays in an ingester's memory: the lifetime of a memtable, the flush delay and a margin.
-    /// Ingesters that owned the tenant's streams within this time are missed if they are dead.
     pub lookback: Duration,
     /// The querier's availability zone, or empty.
     pub zone: String,
@@ -89,7 +88,10 @@ impl Cluster {
         if others.is_empty() {
             return Targets { set, bystanders, need };
         }
-        let recent = self.recent_shard(tenant);
+        let may_have_left_rows = |member: &Member| {
+            let (size, sizes) = (self.shard_size(tenant), self.limits.current().shard_sizes_hash());
+            view.may_have_left_rows(&member.instance, tenant.as_str(), size, sizes, self.lookback)
+        };
         let key = tenant_key(tenant.as_str());
         let calls: Vec<_> =
             others.iter().map(|member| self.tenant_lists.holding(&self.ingesters, member, key)).collect();
@@ -98,7 +100,7 @@ impl Cluster {
             match holding {
                 Holding::Nothing(flushed) if !wants_kept && !member.lost_rows => need.merge(&flushed),
                 // Otherwise any two dead ingesters would fail the queries of all tenants.
-                Holding::Unknown if !member.healthy && !includes(&recent, member) => {}
+                Holding::Unknown if !member.healthy && !may_have_left_rows(member) => {}
                 Holding::Unknown => {
                     bystanders.push(member.instance.id.clone());
                     set.members.push(member.clone());
@@ -115,9 +117,10 @@ impl Cluster {
         logs.iter().map(|log| pb::MissingLog { writer: log.writer.to_string(), until_ms: log.until_ms }).collect()
     }
 
-    /// Returns whether the ring shows more volumes that were lost at once than replication tolerates.
+    /// Returns whether the lost volumes in the catalog count as lost at once, if they are more than replication tolerates.
+    /// Only the ring can show that they were lost in turn, and a cold start wipes that out.
     pub(crate) fn were_volumes_lost_at_once(&self) -> bool {
-        self.rings.borrow().volumes_lost_in_turn(0, &self.ring).is_none()
+        self.rings.borrow().volumes_lost_in_turn(0, &self.ring).is_none_or(|lost| lost < self.ring.quorum())
     }
 
     /// Returns the oldest root generation that hides all deleted rows of `tenant`, according to gossip.

@@ -21,6 +21,7 @@ fn instance() -> impl Strategy<Value = (String, Instance)> {
             instance.last_seq = seq.unwrap_or(0);
             instance.earlier = earlier.then(|| LogPosition { writer: Writer::new("v").unwrap(), seq: stamp });
             instance.wal_position = stamp;
+            instance.shard_sizes = registered_ms as u32;
             instance.holds_nothing = token % 2 == 1;
             instance.flushed_ms = registered_ms;
             instance.lost = read_only_since_ms.map(|ms| LostLog { flushed_ms: ms, ended_ms: stamp });
@@ -122,7 +123,7 @@ fn the_largest_record_fits_a_packet() {
     instance.lost = Some(LostLog { flushed_ms: u64::MAX, ended_ms: u64::MAX });
     (instance.read_only_since_ms, instance.last_seq, instance.protocol) = (Some(u64::MAX), u64::MAX, u32::MAX);
     instance.wal_position = u64::MAX;
-    instance.holds_nothing = true;
+    (instance.holds_nothing, instance.shard_sizes) = (true, u32::MAX);
     let ring = "r".repeat(32);
     assert!(instance.validate(&ring).is_ok());
     let bytes = record_codec::encode_record(&ring, &instance).len();

@@ -135,3 +135,31 @@ fn an_old_quiet_ring_asks_only_the_shard() {
     // Right after the start no member is settled, so reads include all of them.
     assert_eq!(ids(&whole.shuffle_shard_with_lookback("t", 4, Duration::from_secs(49), 50_000)).len(), 20);
 }
+
+#[test]
+fn a_dead_member_keeps_its_rows_after_it_has_left_the_shard() {
+    const SIZES: u32 = 7;
+    let (lookback, now_ms) = (Duration::from_secs(10), 900_000);
+    let mut rings = active(&names(6));
+    let written = ids(&view(&rings, 3, false).shuffle_shard("t", 3));
+    for number in 6..60 {
+        let joined = crate::Instance { registered_ms: 60_000, ..super::member(&format!("ingester-{number}"), "") };
+        rings.update("r", joined, 60_000).unwrap();
+    }
+    let grown = RingView::new(&rings, "r", now_ms, &RingConfig::default());
+    assert!(!written.is_subset(&ids(&grown.shuffle_shard_with_lookback("t", 3, lookback, now_ms))));
+    for (id, _) in names(6) {
+        let dead = crate::Instance { flushed_ms: 50_000, shard_sizes: SIZES, ..super::member(&id, "") };
+        assert_eq!(grown.may_have_left_rows(&dead, "t", 3, SIZES, lookback), written.contains(&id), "{id}");
+        assert!(grown.may_have_left_rows(&dead, "t", 3, SIZES + 2, lookback), "the shard may have been larger");
+    }
+}
+
+#[test]
+fn reads_know_that_a_small_ring_takes_writes_as_a_whole() {
+    let members =
+        Vec::from_iter(["a", "a", "a", "a", "b", "c"].into_iter().zip(names(6)).map(|(zone, it)| (it.0, zone)));
+    let whole = std::sync::Arc::new(view(&active(&members), 3, true));
+    let read = whole.shuffle_shard_with_lookback("t", 6, Duration::from_secs(10), 50_000);
+    assert_eq!([ids(&whole.for_writes("t", 6)).len(), ids(&read).len()], [6, 6]);
+}

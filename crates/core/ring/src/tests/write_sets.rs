@@ -99,3 +99,26 @@ fn nobody_is_replaced_without_replication_or_on_the_smaller_side_of_a_partition(
         assert_eq!((0..200).any(differs), is_replaced, "{reachable} of 9");
     }
 }
+
+#[test]
+fn a_member_gets_its_share_of_the_streams() {
+    // sizes of the zones, zone awareness, replication factor, and the most by which the share may be too high
+    let cases: [(&[usize], bool, usize, f64); 8] = [
+        (&[1, 1, 1], true, 3, 0.0),
+        (&[4, 4, 1], true, 3, 0.0),
+        (&[5, 2], true, 3, 0.0),
+        (&[3, 3, 3, 3], true, 3, 0.0),
+        (&[4, 2, 1], true, 1, 0.0),
+        (&[4, 2, 2, 1], true, 3, 0.1),
+        (&[7], false, 3, 0.0),
+        (&[2], false, 3, 0.0),
+    ];
+    for (sizes, is_aware, replicas, excess) in cases {
+        let view = view(&zones(sizes), replicas, is_aware);
+        for id in view.members().iter().map(|member| &member.instance.id) {
+            let found = (0..KEYS).filter(|&key| view.places_on(key, id)).count() as f64 / f64::from(KEYS);
+            assert!((-0.02..excess + 0.02).contains(&(view.share_of(id) - found)), "{sizes:?} {id}: {found}");
+        }
+        assert!(view.share_of("stranger") <= 0.0);
+    }
+}

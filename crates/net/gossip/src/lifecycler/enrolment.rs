@@ -123,7 +123,8 @@ impl Keeper {
         }
         let mut record = self.registration.record.lock().to_stored();
         // Stored records do not say who has flushed, so a settled loss would count again after a cold start.
-        if !view.has_lost_rows(&record.id) && !self.registration.gossip.snapshot().awaits_restore() {
+        let is_settled = !view.has_lost_rows(&record.id) && !self.registration.shares_loss_with_absent();
+        if is_settled && !self.registration.gossip.snapshot().awaits_restore() {
             record.lost = None;
         }
         Some(record)

@@ -81,6 +81,13 @@ impl Registration {
         unlisted::set(&self.config, true).await;
     }
 
+    /// See [`skald_ring::Rings::shares_loss_with_absent`].
+    pub(super) fn shares_loss_with_absent(&self) -> bool {
+        let Some(roster) = &self.config.roster else { return false };
+        let own = self.record.lock().clone();
+        self.gossip.snapshot().shares_loss_with_absent(&own, self.gossip.now_ms(), &roster.config)
+    }
+
     /// Changes and publishes the record. Holding the lock keeps the changes in order.
     pub(super) fn write(&self, change: impl FnOnce(&mut Instance, u64)) {
         let mut record = self.record.lock();

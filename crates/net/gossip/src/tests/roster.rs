@@ -152,6 +152,30 @@ async fn a_volume_that_was_lost_in_a_cold_start_is_noticed_and_remembered() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_lost_volume_is_remembered_while_another_replica_is_absent() {
+    for (is_forgotten, stops) in [(true, false), (true, true), (false, true)] {
+        let cluster = Cluster::new(3).await;
+        let (survivor, timeout) = (cluster.start("c", "c").await, cluster.config.heartbeat_timeout);
+        cluster.start("a", "a").await;
+        cluster.start("b", "b1").await;
+        sleep(2 * timeout).await;
+        let replaced = cluster.start("b", "b2").await;
+        if is_forgotten {
+            assert!(cluster.gossip.forget(INGESTER_RING, "a"));
+        }
+        survivor.set_flushed(cluster.gossip.now_ms());
+        sleep(2 * timeout).await;
+        if stops {
+            replaced.leave(0).await;
+        }
+        let cluster = cluster.cold_start().await;
+        let _running = [cluster.start("b", "b2").await, cluster.start("c", "c").await];
+        assert_eq!(cluster.missing(), ["a"], "{is_forgotten} {stops}");
+        assert!(cluster.view().has_lost_rows("b"), "{is_forgotten} {stops}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_cold_start_knows_where_the_wal_of_a_stopped_ingester_ends() {
     let cluster = Cluster::new(3).await;
     let stopped = cluster.start("a", "a1").await;

@@ -5,6 +5,7 @@
 //! sets do not interleave and rows with equal timestamps keep their order.
 
 use skald_model::{Labels, StreamBatch, TenantId, Timestamp};
+use skald_ring::stream_token;
 
 /// Length of a slice. One replica set takes the stream's whole rate for this long.
 const SLICE_NS: i64 = 1_000_000_000;
@@ -28,7 +29,7 @@ pub(crate) fn shard_at(timestamp: Timestamp, shards: usize) -> usize {
 
 /// Returns the ring token of a stream's `shard`. Shard 0 is where the stream lives while it is not split.
 pub(crate) fn token(tenant: &TenantId, labels: &Labels, shard: usize) -> u32 {
-    labels.ring_token(tenant.as_str()).wrapping_add(TOKEN_STEP.wrapping_mul(shard as u32))
+    stream_token(tenant.as_str(), labels.hash64()).wrapping_add(TOKEN_STEP.wrapping_mul(shard as u32))
 }
 
 #[cfg(test)]
@@ -55,6 +56,6 @@ mod tests {
             reached.extend(replicas.targets.iter().map(|instance| instance.id.clone()));
         }
         assert_eq!(reached.len(), 9);
-        assert_eq!(token(&tenant, &labels, 0), labels.ring_token("t"));
+        assert_eq!(token(&tenant, &labels, 0), stream_token("t", labels.hash64()));
     }
 }

@@ -144,6 +144,7 @@ impl Replicator {
                 Err(error) => _ = push.outcome.send(Err(ReplicateError::Ring(error))),
             }
         }
+        plan.add_probes(view, &suspects);
         let id = BatchId { distributor: self.distributor.clone(), number };
         // Without standbys, compression would only cost time.
         let contents = if view.config().replication_factor > 1 && self.send_frames {

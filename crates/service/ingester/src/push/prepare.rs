@@ -8,13 +8,10 @@ use skald_replica::{Frame, FrameId};
 use skald_wal::record::{EncodedRecord, Record};
 use skald_wire::{RpcError, pb};
 
-use crate::{shared::Shared, streams::local_limit};
+use crate::{shared::Shared, streams::StreamLimit};
 
 /// Maximum size of a row. Two such rows fit in one object even if they are incompressible.
 const ROW_BYTES_MAX: usize = (skald_blob::OBJECT_BYTES_MAX / 2) as usize;
-
-/// The value of a stream limit that admits all streams.
-const UNLIMITED: usize = 0;
 
 /// The source of a push. Only a distributor's rows are new: all others have passed the limits and the live tails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,14 +45,14 @@ pub(super) struct Prepared {
 /// A push while it is checked.
 pub(super) struct PushBuilder {
     shared: Arc<Shared>,
-    stream_limit: usize,
+    stream_limit: Option<StreamLimit>,
     record: Record,
     push: Prepared,
 }
 
 impl PushBuilder {
     pub(super) fn new(shared: Arc<Shared>, tenant: TenantId, id: BatchId, sender: Sender) -> Self {
-        let stream_limit = if sender == Sender::Distributor { stream_limit(&shared, &tenant) } else { UNLIMITED };
+        let stream_limit = if sender == Sender::Distributor { shared.stream_limit(&tenant) } else { None };
         let record = Record::of_batches(tenant.clone(), id.clone(), Vec::new());
         let push = Prepared {
             tenant,
@@ -106,7 +103,7 @@ impl PushBuilder {
     fn admit_as_standby(&self, frame: &Frame) -> bool {
         !self.shared.replication.must_own(frame)
             && frame.batch_bytes() <= ROW_BYTES_MAX
-            && self.shared.admit_standby_streams(&self.push.tenant, frame.streams(), self.stream_limit)
+            && self.shared.admit_standby_streams(&self.push.tenant, frame.streams(), self.stream_limit.as_ref())
     }
 
     fn own(&mut self, frame: &Frame, first_batch: usize) -> Result<(), RpcError> {
@@ -127,7 +124,7 @@ impl PushBuilder {
         if decoded.iter().any(has_row_too_large) {
             return Err(RpcError::Invalid(format!("a row of more than {ROW_BYTES_MAX} bytes cannot be stored")));
         }
-        let verdicts = self.shared.admit_streams(&self.push.tenant, &decoded, self.stream_limit);
+        let verdicts = self.shared.admit_streams(&self.push.tenant, &decoded, self.stream_limit.as_ref());
         let mut admitted = Vec::with_capacity(decoded.len());
         for (place, (batch, is_admitted)) in (first_batch..).zip(decoded.into_iter().zip(verdicts)) {
             if is_admitted {
@@ -141,14 +138,13 @@ impl PushBuilder {
 
     fn reject(&mut self, place: usize, batch: &StreamBatch) {
         let tenant = &self.push.tenant;
-        let global_limit = self.shared.limits.for_tenant(tenant).max_global_streams_per_user;
+        let (local, global) = self.stream_limit.as_ref().map_or((0, 0), |limit| (limit.local(), limit.global));
         let message = format!(
             "maximum active stream limit exceeded when trying to create stream {}, reduce the number of active streams \
              (reduce labels or reduce label values), or contact your Skald administrator to see if the limit can be \
-             increased, user: '{tenant}' (active on this ingester: {}, its share of \
-             limits_config.max_global_streams_per_user: {global_limit})",
+             increased, user: '{tenant}' (active on this ingester: {local}, its share of \
+             limits_config.max_global_streams_per_user: {global})",
             batch.labels(),
-            self.stream_limit
         );
         let reason = "stream_limit".to_owned();
         self.push.rejected.push(pb::RejectedStream { batch: place as u32, reason, message, status: 429 });
@@ -176,15 +172,4 @@ fn has_row_too_large(batch: &StreamBatch) -> bool {
         let metadata = |i| rows.metadata.row(i).map(|(name, value)| name.len() + value.len()).sum::<usize>();
         (0..rows.len()).any(|i| rows.lines.get(i).len() + metadata(i) > ROW_BYTES_MAX)
     }
-}
-
-fn stream_limit(shared: &Shared, tenant: &TenantId) -> usize {
-    let limits = shared.limits.for_tenant(tenant);
-    let (healthy, replicas) = (shared.healthy_ingesters(), shared.ring.replication_factor);
-    let shard = match limits.ingestion_tenant_shard_size as usize {
-        0 => healthy,
-        size => size.max(replicas).min(healthy),
-    };
-    let placements = shared.moves.placements(shared.clock.now_ns());
-    local_limit(limits.max_global_streams_per_user, replicas * placements, shard)
 }

@@ -46,9 +46,9 @@ impl ReplayedPush {
 
     /// Restores the active streams and the standby frames.
     pub(super) fn restore(&self, shared: &Shared) {
-        shared.admit_streams(&self.tenant, &self.batches, 0);
+        shared.admit_streams(&self.tenant, &self.batches, None);
         for frame in shared.replication.restore_frames(&self.tenant, &self.owned, &self.standby, self.location) {
-            shared.admit_standby_streams(&self.tenant, frame.streams(), 0);
+            shared.admit_standby_streams(&self.tenant, frame.streams(), None);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Periodic maintenance: checks the age of the memtable, the size of the ring, disk usage and idle streams.
+//! Periodic maintenance: checks the age of the memtable, the ring, disk usage and idle streams.
 
 use std::{
     sync::{Arc, atomic::Ordering::Relaxed},
@@ -15,12 +15,33 @@ use crate::settings::TICKS_AT_REST;
 /// Ticks between sweeps for idle streams and closed live tails. A sweep visits all of them.
 const TICKS_PER_SWEEP: u32 = 30;
 
+/// Time after which all distributors are taken to have the shard sizes that this process has.
+const SHARD_SIZES_SPREAD_MS: u64 = 10 * 60_000;
+
+/// The hash of the tenants' shard sizes, and the time since which this process has had them.
+#[derive(Default)]
+struct ShardSizes {
+    hash: u32,
+    since_ms: u64,
+}
+
+impl ShardSizes {
+    /// Notes the current `hash`, and returns [`skald_ring::Instance::shard_sizes`].
+    fn observe(&mut self, hash: u32, now_ms: u64, flushed_ms: u64) -> u32 {
+        if hash != self.hash {
+            *self = Self { hash, since_ms: now_ms };
+        }
+        if flushed_ms > self.since_ms + SHARD_SIZES_SPREAD_MS { hash } else { 0 }
+    }
+}
+
 impl Ingester {
     /// Runs the periodic checks until shutdown. Cancellation happens only between ticks.
     pub(super) async fn maintenance_loop(self: Arc<Self>) {
         let mut ticks = self.shared.clock.ticks(self.shared.settings.tick);
         let mut checked_position = 0;
         let mut count = 0u32;
+        let mut shard_sizes = ShardSizes::default();
         let mut started_ns = self.shared.clock.now_ns();
         loop {
             tokio::select! {
@@ -61,6 +82,8 @@ impl Ingester {
             let flushed_ms = self.shared.unflushed_since_ns().map_or(millis(now_ns), arrived_ms);
             self.shared.tenant_list.set_flushed(flushed_ms);
             self.lifecycler.set_flushed(flushed_ms.min(replication.flushed_ms_max()));
+            let hash = self.shared.limits.current().shard_sizes_hash();
+            self.lifecycler.set_shard_sizes(shard_sizes.observe(hash, millis(now_ns), flushed_ms));
             if self.shared.settings.sync == SyncMode::Interval
                 && let Ok(wal) = self.shared.wal()
             {
@@ -82,13 +105,8 @@ impl Ingester {
 
     fn refresh_ring(&self) {
         let ring = self.gossip.view(INGESTER_RING, &self.shared.ring);
-        self.shared.healthy.store(ring.healthy_count(), Relaxed);
-        // Without replication no standby moves, and a change of the ring moves only the streams of one member.
-        if self.shared.ring.replication_factor > 1 {
-            let (now_ns, idle) = (self.shared.clock.now_ns(), self.shared.settings.stream_idle);
-            self.shared.moves.observe(ring.placement_version(), !self.shared.streams.is_empty(), now_ns, idle);
-        }
         self.shared.replication.set_flush_up_to_ms(ring.flush_up_to_ms());
+        *self.shared.ring_view.lock() = Arc::new(ring);
     }
 
     async fn refresh_disk(&self) {
@@ -125,4 +143,19 @@ impl Ingester {
 /// Converts nanoseconds since the epoch to milliseconds.
 fn millis(ns: i64) -> u64 {
     u64::try_from(ns / 1_000_000).unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shard_sizes_are_published_once_the_rows_of_earlier_ones_are_flushed() {
+        let mut sizes = ShardSizes::default();
+        for (hash, now, flushed, expect) in
+            [(7, 1, 1, 0), (7, 20, 9, 0), (7, 21, 12, 7), (9, 22, 22, 0), (9, 40, 33, 9)]
+        {
+            assert_eq!(sizes.observe(hash, now * 60_000, flushed * 60_000), expect, "minute {now}");
+        }
+    }
 }

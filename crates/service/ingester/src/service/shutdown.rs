@@ -71,7 +71,7 @@ impl Ingester {
         let taken_over = shared.replication.take_over_unconfirmed(shared, ASKED_WITHIN).await;
         shared.freeze().await;
         shared.tables.wait_until(|tables| tables.frozen().is_empty()).await;
-        let has_standbys = shared.ring.replication_factor > 1 && shared.healthy.load(Relaxed) > 0;
+        let has_standbys = shared.ring.replication_factor > 1 && shared.ring_view.lock().healthy_count() > 0;
         if has_standbys && shared.metrics.flushes.get() > commits {
             // Receipts end with the process. A standby that misses these commits has their rows flushed again.
             sleep(ASKED_WITHIN).await;

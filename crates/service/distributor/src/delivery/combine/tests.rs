@@ -31,7 +31,7 @@ impl World {
             let mut builder = StreamBatchBuilder::with_capacity(8);
             builder.push(Timestamp(1), &vec![b'x'; bytes], []);
             let batch = builder.finish(&Labels::from_pairs([("app", app)]), number).unwrap();
-            PlacedBatch { token: batch.labels().ring_token("t"), batch }
+            PlacedBatch { token: skald_ring::stream_token("t", batch.labels().hash64()), batch }
         };
         let (start, tenant) = (Instant::now(), TenantId::new("t").unwrap());
         let outcome = self.combiner.replicate(&self.view, &tenant, number, apps.iter().map(batch).collect()).await;
@@ -102,8 +102,8 @@ async fn a_rejected_stream_or_a_lost_quorum_fails_no_other_push() {
     world.combiner.tenants.lock().of(&TenantId::new("t").unwrap()).concurrent_at = Some(Instant::now());
     let each_app = || join_all((0..).zip(apps.chunks(1)).map(|(number, app)| world.push(number, app, 1)));
     for (app, (outcome, took)) in apps.iter().zip(each_app().await) {
-        let targets =
-            world.view.replicas_for_write(Labels::from_pairs([("app", app)]).ring_token("t")).unwrap().targets;
+        let token = skald_ring::stream_token("t", Labels::from_pairs([("app", app)]).hash64());
+        let targets = world.view.replicas_for_write(token).unwrap().targets;
         let has_quorum = targets.iter().filter(|target| *target.id < *"ingester-2").count() < 2;
         assert_eq!((outcome.is_ok(), took < 2 * WAIT_MAX), (has_quorum, has_quorum), "{app}");
     }

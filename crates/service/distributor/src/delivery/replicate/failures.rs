@@ -2,7 +2,7 @@
 //!
 //! Such an ingester still gets its frames, but as a standby. A change of owner spreads a stream over two memtables, so
 //! neither one failure nor one success causes it. A stream that would lack its quorum has nothing to lose, so one failure
-//! is enough to replace an ingester there.
+//! is enough to replace an ingester there. Only a call can show its return, so it later gets empty pushes.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -45,8 +45,14 @@ impl Failures {
     /// The ingesters with recent failures.
     pub(super) fn suspects(&self) -> Suspects {
         let entries = self.0.lock();
-        let failing = entries.iter().filter(|(_, entry)| entry.count >= FAILURES_MIN);
-        Suspects { failing: failing.map(|(&ingester, _)| ingester).collect(), all: entries.keys().copied().collect() }
+        let those = |test: fn(&Entry) -> bool| -> Vec<ReplicaId> {
+            entries.iter().filter(|(_, entry)| test(entry)).map(|(&ingester, _)| ingester).collect()
+        };
+        Suspects {
+            failing: those(|entry| entry.count >= FAILURES_MIN),
+            all: those(|_| true),
+            to_probe: those(|entry| entry.last_at.elapsed() >= RECOVERY_TIME),
+        }
     }
 }
 
@@ -57,6 +63,8 @@ pub(super) struct Suspects {
     pub(super) failing: Vec<ReplicaId>,
     /// These, and the ingesters whose last call has failed.
     pub(super) all: Vec<ReplicaId>,
+    /// Those of them that have not failed for some time, perhaps for lack of calls.
+    pub(super) to_probe: Vec<ReplicaId>,
 }
 
 #[cfg(test)]

@@ -68,6 +68,19 @@ impl Plan {
         Ok(())
     }
 
+    /// Adds an assignment without groups for each suspect that is due for a call and would get none.
+    pub(super) fn add_probes(&mut self, view: &RingView, suspects: &Suspects) {
+        if suspects.to_probe.is_empty() {
+            return;
+        }
+        for instance in view.members().iter().filter(|member| member.takes_writes()).map(|member| &member.instance) {
+            let is_called = self.assignments.iter().any(|assignment| Arc::ptr_eq(&assignment.instance, instance));
+            if !is_called && suspects.to_probe.contains(&ReplicaId::of(&instance.id)) {
+                self.assignments.push(Assignment { instance: Arc::clone(instance), groups: Vec::new() });
+            }
+        }
+    }
+
     /// The indexes of the batches of `assignment`, in the order in which its ingester gets them.
     pub(super) fn batches_of(&self, assignment: &Assignment) -> impl Iterator<Item = usize> {
         assignment.groups.iter().flat_map(move |&group| self.groups[group].batches.iter().copied())

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use prometheus_client::registry::Registry;
 use skald_model::{Labels, StreamBatchBuilder, Timestamp};
 
-use skald_ring::RingError;
+use skald_ring::{RingError, stream_token};
 
 use super::{failures::Suspects, *};
 use crate::tests::fakes::{Behaviour, ingesters, ring};
@@ -13,7 +13,7 @@ fn batch(app: &str) -> PlacedBatch {
     let mut builder = StreamBatchBuilder::with_capacity(8);
     builder.push(Timestamp(1), b"line", []);
     let batch = builder.finish(&Labels::from_pairs([("app", app)]), 1).expect("has a row");
-    PlacedBatch { token: batch.labels().ring_token("t"), batch }
+    PlacedBatch { token: stream_token("t", batch.labels().hash64()), batch }
 }
 
 /// Pushes two streams to three ingesters. Returns the number of rejected lines, and the batches stored by all replicas.
@@ -75,6 +75,35 @@ async fn a_hung_ingester_does_not_use_up_the_bytes_in_flight() {
     assert_eq!((start.elapsed(), stored.lock().len()), (Duration::ZERO, 2 * pushes));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_replaced_ingester_gets_pushes_again() {
+    let (view, tenant) = (ring(6), TenantId::new("t").unwrap());
+    let usual = view.replicas_for_write(batch("a").token).unwrap().targets;
+    let (working, _) = ingesters([Behaviour::Store; 3]);
+    let (broken, _) = ingesters([Behaviour::Fail; 3]);
+    let (returned, stored) = ingesters([Behaviour::Store; 3]);
+    let any = Arc::clone(&ring(1).members()[0].instance);
+    // Of two suspects in a replica set, the first is replaced and the second stays.
+    let (replaced, dead) = (usual[0].id.clone(), usual[1].id.clone());
+    let clients: ClientFactory<dyn IngesterApi> = Arc::new(move |instance: &skald_ring::Instance| match &instance.id {
+        id if *id == replaced => returned(&any),
+        id if *id == dead => broken(&any),
+        _ => working(&any),
+    });
+    let metrics = Arc::new(Metrics::register(&mut Registry::default(), 3));
+    let replicator = Replicator::new(clients, true, Duration::from_secs(1), "d".into(), metrics);
+    for instance in &usual[..2] {
+        replicator.failures.record(ReplicaId::of(&instance.id), Some(&RpcError::Unavailable("gone".into())));
+    }
+    let mut received = Vec::new();
+    for number in 0..4 {
+        assert!(matches!(replicator.replicate(&view, &tenant, number, vec![batch("a")]).await, Ok(None)));
+        tokio::time::sleep(Duration::from_secs(3)).await;
+        received.push(stored.lock().pop().map(|request| request.batches.len()));
+    }
+    assert_eq!(received, [None, None, Some(0), Some(1)]);
+}
+
 #[test]
 fn replicas_get_the_same_bytes() {
     let (_, mut stored) = run([Behaviour::Store; 3], false);
@@ -102,7 +131,8 @@ async fn each_replica_gets_a_batch_in_a_frame_that_names_its_first_working_repli
     {
         let view = ring(ingesters);
         let (mut plan, suspects) = (Plan::default(), vec![ReplicaId::of(failing)]);
-        plan.add_push(&view, &batches, &Suspects { failing: suspects.clone(), all: suspects }).unwrap();
+        plan.add_push(&view, &batches, &Suspects { failing: suspects.clone(), all: suspects, to_probe: Vec::new() })
+            .unwrap();
         assert_eq!(plan.groups.len(), frames);
         let mut copies = vec![0; batches.len()];
         for (assignment, content) in plan.assignments.iter().zip(Content::frames(&plan, &batches, &tenant, &id).await) {
