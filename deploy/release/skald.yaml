@@ -33,3 +33,4 @@ limits_config:
   per_stream_rate_limit: 64MB
   per_stream_rate_limit_burst: 128MB
   max_global_streams_per_user: 200000
+  reject_old_samples: false # the first upload of a journal has lines of any age

@@ -1,7 +1,11 @@
 //! Uploads of `systemd-journal-upload`.
 //!
 //! The uploader sends its whole backlog in one request. After a success it saves its position, and after any other status it
-//! begins again. So the body is stored in batches as it arrives, limits slow it down, and rejected entries are only counted.
+//! begins again. So the body is stored in batches as it arrives, limits on rates and streams make it wait, and entries that
+//! can never be accepted are only counted.
+//!
+//! One new program at the stream limit should not hold up all others. So a batch that fails is put aside while a few later
+//! ones are stored, and only then does the upload wait for it.
 
 mod mapping;
 
@@ -17,7 +21,7 @@ use axum::{
 use http_body_util::BodyExt;
 use skald_http_formats::{
     journal::{JournalEntry, JournalParser},
-    push::PushBodyError,
+    push::{IngestError, PushBodyError},
 };
 use skald_memory::{Owner, Part, Share};
 use skald_server::ApiError;
@@ -27,7 +31,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::receive::{reserve, text};
 use crate::{
     delivery::AtStreamLimit,
-    pipeline::{Pipeline, Progress, ingest_all},
+    pipeline::{Pipeline, Progress, ingest, ingest_all},
     push::{PushError, Reason, Sender},
     report::Reporter,
 };
@@ -40,6 +44,9 @@ const LINGER: Duration = Duration::from_secs(1);
 /// Bytes that are parsed at a time, and the most memory that their fields can take.
 const CHUNK_BYTES: usize = 4 << 10;
 const PARSED_BYTES_MAX: usize = 40 * CHUNK_BYTES;
+
+/// Batches that are stored ahead of one that is put aside. If the upload fails, the uploader sends them again.
+const BATCHES_AHEAD_MAX: usize = 8;
 
 /// Limit on the wait of one batch. A client that has gone is not noticed while its body is not read.
 const STORE_TIMEOUT: Duration = Duration::from_secs(300);
@@ -69,8 +76,8 @@ async fn receive(
         ));
     }
     let memory = pipeline.memory.share_for(Part::Requests, Owner::named(&sender.tenant));
-    let mut upload =
-        Upload { pipeline, reporter, sender: Arc::new(sender), memory, parser: JournalParser::default(), entries: 0 };
+    let (sender, parser) = (Arc::new(sender), JournalParser::default());
+    let mut upload = Upload { pipeline, reporter, sender, memory, parser, entries: 0, aside: None };
     upload.run(body).await.inspect_err(|error| {
         upload.reporter.failure(&upload.sender, 0, error);
         upload.reporter.record(&upload.sender.tenant, error.unread(0));
@@ -85,6 +92,14 @@ struct Upload {
     memory: Share,
     parser: JournalParser,
     entries: usize,
+    aside: Option<Aside>,
+}
+
+/// A batch whose first attempt has failed.
+struct Aside {
+    entries: Arc<[JournalEntry]>,
+    bytes: usize,
+    batches_ahead: usize,
 }
 
 impl Upload {
@@ -105,11 +120,14 @@ impl Upload {
 
     async fn add(&mut self, data: &[u8]) -> Result<(), PushError> {
         for chunk in data.chunks(CHUNK_BYTES) {
-            let needed = |parser: &JournalParser| (parser.bytes() + PARSED_BYTES_MAX) as u64;
-            // Uploads that waited with full batches could wait for each other.
-            if self.parser.bytes() >= BATCH_BYTES || self.memory.hold(needed(&self.parser)).is_err() {
+            if self.parser.bytes() >= BATCH_BYTES {
                 self.store().await?;
-                reserve(&self.memory, needed(&self.parser), Instant::now() + STORE_TIMEOUT).await?;
+            }
+            // Uploads that waited with full batches could wait for each other.
+            if self.memory.hold(self.needed_bytes()).is_err() {
+                self.store().await?;
+                self.store_aside().await?;
+                reserve(&self.memory, self.needed_bytes(), Instant::now() + STORE_TIMEOUT).await?;
             }
             self.parser.feed(chunk);
             tokio::task::consume_budget().await;
@@ -117,10 +135,15 @@ impl Upload {
         Ok(())
     }
 
+    fn needed_bytes(&self) -> u64 {
+        (self.parser.bytes() + self.aside.as_ref().map_or(0, |aside| aside.bytes) + PARSED_BYTES_MAX) as u64
+    }
+
     async fn finish(&mut self) -> Result<(), PushError> {
         const CAUSE: &str = "expected the journal's export format, with __REALTIME_TIMESTAMP in each entry";
         self.parser.finish();
         self.store().await?;
+        self.store_aside().await?;
         match self.parser.unreadable() {
             0 => {}
             // The sender is not the uploader.
@@ -134,17 +157,39 @@ impl Upload {
         Ok(())
     }
 
-    /// Makes the complete entries durable.
+    /// Makes the complete entries durable, or puts them aside.
     async fn store(&mut self) -> Result<(), PushError> {
+        let bytes = self.parser.bytes();
         let entries: Arc<[JournalEntry]> = self.parser.take_entries().into();
         if entries.is_empty() {
-            return Ok(());
+            return self.store_aside().await;
         }
         self.entries += entries.len();
+        let batch = Arc::new(Batch { entries: Arc::clone(&entries), range: 0..entries.len() });
+        match ingest(&self.pipeline, Arc::clone(&self.sender), batch, AtStreamLimit::Fail).await {
+            Ok(()) => {}
+            Err(IngestError::TooLarge(_)) => self.store_with_retries(entries).await?,
+            Err(IngestError::Retryable(_)) => {
+                self.store_aside().await?;
+                self.aside = Some(Aside { entries, bytes, batches_ahead: 0 });
+                return Ok(());
+            }
+        }
+        let Some(aside) = &mut self.aside else { return Ok(()) };
+        aside.batches_ahead += 1;
+        if aside.batches_ahead < BATCHES_AHEAD_MAX { Ok(()) } else { self.store_aside().await }
+    }
+
+    async fn store_aside(&mut self) -> Result<(), PushError> {
+        let Some(aside) = self.aside.take() else { return Ok(()) };
+        self.store_with_retries(aside.entries).await
+    }
+
+    async fn store_with_retries(&self, entries: Arc<[JournalEntry]>) -> Result<(), PushError> {
         let mut cause = String::new();
         let part = |range| Arc::new(Batch { entries: Arc::clone(&entries), range }) as _;
-        // Waiting need not free a stream, and would hold up all later entries.
-        let at_stream_limit = AtStreamLimit::Discard;
+        // The uploader would save its position, and never send these entries again.
+        let at_stream_limit = AtStreamLimit::Fail;
         let storing = ingest_all(&self.pipeline, &self.sender, at_stream_limit, 0..entries.len(), part, |progress| {
             if let Progress::Retry(error) = progress {
                 error.clone_into(&mut cause);

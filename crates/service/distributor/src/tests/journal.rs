@@ -1,9 +1,13 @@
 //! Uploads of the journal through the router.
 
-use prometheus_client::registry::Registry;
-use skald_runtime::Clock;
+use std::{convert::Infallible, time::Duration};
 
-use super::{NOW, World, assert_metrics, fakes::Behaviour, limits, push_to, stored_rows};
+use axum::{body::Body, http::Request};
+use futures::{StreamExt, stream};
+use skald_runtime::Clock;
+use tower::ServiceExt;
+
+use super::{NOW, World, fakes::Behaviour, limits, push_to, stored_rows};
 
 const PATH: &str = "/insert/journald/upload";
 
@@ -39,15 +43,19 @@ async fn an_upload_that_is_not_durable_fails() {
     assert_eq!(push_to(&distributor, PATH, entry(1, NOW)).await.0, 503);
 }
 
-#[tokio::test]
-async fn a_program_beyond_the_stream_limit_holds_up_no_other() {
-    let mut registry = Registry::default();
-    let (distributor, stored) =
-        World { ingesters: Behaviour::RejectOnly("new"), ..World::default() }.distributor_in(&mut registry);
-    let body = [entry(1, NOW), entry(2, NOW).replace("sshd", "new"), entry(3, NOW)].concat();
-    assert_eq!(push_to(&distributor, PATH, body).await.0, 202);
-    assert_eq!(stored_rows(&distributor, &stored).await.len(), 2);
-    assert_metrics(&registry, &[r#"loki_discarded_samples_total{reason="stream_limit",tenant="t"} 1"#]);
+#[tokio::test(start_paused = true)]
+async fn an_upload_at_the_stream_limit_stores_the_other_streams_and_fails() {
+    let (distributor, stored) = World { ingesters: Behaviour::RejectOnly("new"), ..World::default() }.distributor();
+    // The pause ends the first batch.
+    let parts = [(0, entry(1, NOW).replace("sshd", "new")), (1500, entry(2, NOW))];
+    let body = stream::iter(parts).then(async |(pause_ms, text)| {
+        tokio::time::sleep(Duration::from_millis(pause_ms)).await;
+        Ok::<_, Infallible>(text)
+    });
+    let request = Request::post(PATH).header("x-scope-orgid", "t").body(Body::from_stream(body)).unwrap();
+    assert_eq!(distributor.router().oneshot(request).await.unwrap().status(), 503);
+    let rows = stored_rows(&distributor, &stored).await;
+    assert!(matches!(&rows[..], [row] if row.contains("seqnum=2")), "{rows:?}");
 }
 
 #[tokio::test(start_paused = true)]
