@@ -7,11 +7,11 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::time::rfc3339_nanos;
 
-/// A timestamp as a parameter. The server reads integers of up to ten digits as seconds, so the first seconds of 1970
-/// are sent as RFC 3339.
+/// A timestamp as a parameter. The server reads integers of up to ten digits as seconds, and warns of those that look like
+/// milliseconds or microseconds. So the first months of 1970 are sent as RFC 3339.
 pub(crate) fn nanos_param(nanos: i64) -> String {
-    let text = nanos.to_string();
-    if text.len() > 10 { text } else { rfc3339_nanos(nanos, &TimeZone::UTC) }
+    const UNMISTAKABLE_MIN: u64 = 10_u64.pow(16);
+    if nanos.unsigned_abs() >= UNMISTAKABLE_MIN { nanos.to_string() } else { rfc3339_nanos(nanos, &TimeZone::UTC) }
 }
 
 /// A step or interval as a parameter, in seconds.
@@ -30,10 +30,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn instants_are_never_taken_for_seconds() {
+    fn instants_are_never_taken_for_another_unit() {
         let cases = [
             (1_700_000_000_000_000_000, "1700000000000000000"),
-            (10_000_000_000, "10000000000"),
+            (1_800_000_000_000, "1970-01-01T00:30:00Z"),
             (1_000_000_000, "1970-01-01T00:00:01Z"),
             (0, "1970-01-01T00:00:00Z"),
         ];

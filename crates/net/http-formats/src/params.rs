@@ -80,6 +80,27 @@ pub fn time(text: &str, default: i64) -> Result<i64, String> {
     rfc3339.ok_or_else(|| format!("strconv.ParseInt: parsing {text:?}: invalid syntax"))
 }
 
+/// Guesses the intended unit of a time that is in 1970 as `nanos`: the unit in which it would be close to `now_ns`.
+pub fn other_unit(nanos: i64, now_ns: i64) -> Option<&'static str> {
+    let units = [("seconds", SECOND_NS), ("milliseconds", 1_000_000), ("microseconds", 1_000)];
+    let fits = |nanos: i64| (now_ns / 2..now_ns.saturating_mul(2)).contains(&nanos);
+    units.into_iter().find(|&(_, factor)| nanos.checked_mul(factor).is_some_and(fits)).map(|(unit, _)| unit)
+}
+
+/// Describes the first time in `params` that looks like milliseconds or microseconds, which [`time`] takes for 1970.
+pub fn misread_time(params: &Params, now_ns: i64) -> Option<String> {
+    ["start", "end", "time", "baseline_start", "baseline_end"].into_iter().find_map(|name| {
+        let number: i64 = params.get(name).parse().ok()?;
+        if time(params.get(name), 0) != Ok(number) {
+            return None;
+        }
+        let unit = other_unit(number, now_ns)?;
+        Some(format!(
+            "{name}={number} looks like {unit}, but was read as nanoseconds in 1970 (send seconds, nanoseconds or RFC 3339)"
+        ))
+    })
+}
+
 /// Parses a Prometheus duration (`5m`, `1h30m`, `7d`) into nanoseconds.
 ///
 /// # Errors

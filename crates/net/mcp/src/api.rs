@@ -52,7 +52,7 @@ impl Api {
         let mut headers = request.headers().clone();
         headers.remove(header::CONTENT_LENGTH);
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
-        headers.insert("x-loki-response-encoding-flags", HeaderValue::from_static("categorize-labels"));
+        headers.insert("x-loki-response-encoding-flags", HeaderValue::from_static("categorize-labels,no-empty-series"));
         // An assistant takes turns with its user's own queries.
         headers.entry("x-loki-actor-path").or_insert(HeaderValue::from_static("mcp"));
         let memory = Budget::within(parts.memory.share(Part::Queries), u64::MAX);

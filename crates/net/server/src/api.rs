@@ -12,7 +12,7 @@ mod html;
 #[cfg(test)]
 pub(crate) use self::error::NO_ORG_ID;
 pub use self::{
-    encoding_flags::wants_categorized_labels,
+    encoding_flags::{has_encoding_flag, wants_categorized_labels},
     error::ApiError,
     html::{Markup, accepts_html, root_of, status_page},
 };

@@ -31,7 +31,10 @@ mod tests;
 mod tls;
 mod workers;
 
-pub use api::{ApiError, Markup, accepts_html, grpc_error::is_grpc, root_of, status_page, wants_categorized_labels};
+pub use api::{
+    ApiError, Markup, accepts_html, grpc_error::is_grpc, has_encoding_flag, root_of, status_page,
+    wants_categorized_labels,
+};
 pub use auth::{
     AllTenants, Audit, AuditLine, Bounded, DeniedPush, Lease, ListTenants, Logins, ORG_ID, OnDeniedPush, Queryable,
     RULER_TOKEN, Revoked, RulerToken, Rulers, Tenant, Tenants, verify_auth,

@@ -1,7 +1,7 @@
 //! One evaluation of one rule: runs its query and renders its templates.
 
 use std::{
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
 
@@ -34,6 +34,8 @@ pub(crate) struct Evaluated {
     pub(crate) query_time: i64,
     pub(crate) duration: Duration,
     pub(crate) result: RuleResult,
+    /// Says that the result may lack lines.
+    pub(crate) warning: Option<String>,
 }
 
 impl Group {
@@ -44,6 +46,7 @@ impl Group {
         let offset = self.definition.query_offset.unwrap_or(limits.ruler_evaluation_delay_duration);
         let rule = &self.definition.rules[evaluation.rule];
         let budget = Budget::within(shared.memory.share(Part::Queries), u64::MAX);
+        let warning = OnceLock::new();
         let query = Query {
             tenant: &self.key.tenant,
             rule: rule.name(),
@@ -53,13 +56,20 @@ impl Group {
             timeout: limits.query_timeout.0,
             usual_duration: self.usual_duration(evaluation.rule),
             budget: &budget,
+            warning: &warning,
         };
         let result = run(shared, Arc::clone(self), evaluation, query).await;
         let result = result.unwrap_or_else(|error| match error {
             QueryError::Rejected(reason) => RuleResult::Rejected(reason),
             QueryError::Unavailable(_) => RuleResult::Unavailable(error.to_string()),
         });
-        Evaluated { evaluation, query_time: query.time, duration: started.elapsed(), result }
+        Evaluated {
+            evaluation,
+            query_time: query.time,
+            duration: started.elapsed(),
+            result,
+            warning: warning.get().cloned(),
+        }
     }
 }
 

@@ -4,7 +4,7 @@
 mod answer;
 mod connections;
 
-use std::{ops::ControlFlow, pin::pin, time::Duration};
+use std::{ops::ControlFlow, pin::pin, sync::OnceLock, time::Duration};
 
 use reqwest::{Client, StatusCode};
 use skald_logql::Budget;
@@ -47,6 +47,9 @@ const PARSED_FACTOR: usize = 8;
 /// An error is cut to this length, because it is kept and logged, and may quote a whole series.
 const ERROR_BYTES_MAX: usize = 2 << 10;
 
+/// The response header that says that a result may lack lines.
+const WARNING: &str = "x-skald-warning";
+
 /// Failure of a query.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum QueryError {
@@ -74,6 +77,8 @@ pub(crate) struct Query<'a> {
     pub(crate) usual_duration: Duration,
     /// Holds the memory of responses until the evaluation ends.
     pub(crate) budget: &'a Budget,
+    /// Takes the evaluation's first warning that an answer may lack lines.
+    pub(crate) warning: &'a OnceLock<String>,
 }
 
 impl Query<'_> {
@@ -191,6 +196,9 @@ impl Frontend {
             body.extend_from_slice(&chunk);
         }
         if status.is_success() {
+            if let Some(warning) = response.headers().get(WARNING) {
+                query.warning.get_or_init(|| String::from_utf8_lossy(warning.as_bytes()).into_owned());
+            }
             return Answer::parse(&body).map_err(QueryError::Unavailable);
         }
         let text = String::from_utf8_lossy(&body[..body.len().min(ERROR_BYTES_MAX)]).trim().to_owned();

@@ -33,6 +33,8 @@ pub(crate) enum Health {
 pub(crate) struct RuleStatus {
     pub(crate) health: Health,
     pub(crate) last_error: String,
+    /// Says that the last evaluation may have lacked lines.
+    pub(crate) warning: Option<String>,
     /// Time of the last evaluation in ns since the epoch, or 0 before the first.
     pub(crate) evaluated: i64,
     pub(crate) duration: Duration,
@@ -120,12 +122,19 @@ impl Group {
     }
 
     /// Records an evaluation in the status and the metrics.
-    pub(crate) fn report(&self, evaluation: Evaluation, duration: Duration, error: Option<String>) {
+    pub(crate) fn report(
+        &self,
+        evaluation: Evaluation,
+        duration: Duration,
+        error: Option<String>,
+        warning: Option<String>,
+    ) {
         self.metrics.rule(duration, error.is_none());
         let mut status = self.status.lock();
         let rule = &mut status.rules[evaluation.rule];
         rule.health = if error.is_none() { Health::Ok } else { Health::Failed };
         rule.last_error = error.unwrap_or_default();
+        rule.warning = warning;
         rule.evaluated = evaluation.time;
         rule.duration = duration;
         if evaluation.time > status.evaluated {

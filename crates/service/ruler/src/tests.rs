@@ -38,6 +38,8 @@ use crate::{
 struct World {
     /// Value of the single sample that every query returns, or `None` for an empty result.
     value: Mutex<Option<f64>>,
+    /// The warning of every result.
+    warning: Mutex<Option<&'static str>>,
     alerts: Mutex<Vec<Value>>,
     /// Alerts received by the second Alertmanager.
     second: Mutex<Vec<Value>>,
@@ -54,7 +56,8 @@ impl World {
             }
             let element = |value: &f64| json!({"metric": {"app": "shop"}, "value": [0, value.to_string()]});
             let result: Vec<Value> = world.value.lock().iter().map(element).collect();
-            Ok(json!({"status": "success", "data": {"resultType": "vector", "result": result}}).to_string())
+            let headers = axum::response::AppendHeaders(world.warning.lock().map(|text| ("x-skald-warning", text)));
+            Ok((headers, json!({"status": "success", "data": {"resultType": "vector", "result": result}}).to_string()))
         };
         let alerts = |State(world): State<Arc<Self>>, body: Bytes| async move {
             world.alerts.lock().extend(serde_json::from_slice::<Vec<Value>>(&body).unwrap());

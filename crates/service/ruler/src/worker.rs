@@ -72,19 +72,19 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>) {
 }
 
 fn finish(group: &Group, shared: &Shared, evaluated: Evaluated, batch: &mut Batch) {
-    let Evaluated { evaluation, query_time, duration, result } = evaluated;
+    let Evaluated { evaluation, query_time, duration, result, warning } = evaluated;
     let now = shared.clock.now_ns();
     let finished = group.history.lock().finish(evaluation, result, now);
     match finished {
         Ok(None) => {}
         Ok(Some(effect)) => {
-            group.report(evaluation, duration, None);
+            group.report(evaluation, duration, None, warning);
             batch.add(effect, query_time, now);
         }
         Err(error) => {
             let rule = group.definition.rules[evaluation.rule].name();
             tracing::warn!(group = %group.key, rule, error = query_text(&error), "a rule cannot be evaluated");
-            group.report(evaluation, duration, Some(error));
+            group.report(evaluation, duration, Some(error), warning);
             batch.open(now);
         }
     }

@@ -776,7 +776,7 @@ paths:
         - {name: exclude_alerts, in: query, schema: {type: boolean, default: false}, description: "Omits alerts."}
         - {name: group_limit, in: query, schema: {type: integer}, description: "Maximum number of groups per response. `groupNextToken` identifies the next page."}
         - {name: group_next_token, in: query, schema: {type: string}, description: "`groupNextToken` of the previous response."}
-      responses: {"200": {description: "`groups`. `deliveries` has the last delivery to each receiver of alerts: its `receiver`, `accepted`, `result` and `time`, and for a webhook the messages that are `waiting` or `given_up`.", content: {application/json: {}}}, "400": {description: "Invalid parameter.", content: {application/json: {}}}}
+      responses: {"200": {description: "`groups`. A rule has a `warning` if its last evaluation may have lacked lines. `deliveries` has the last delivery to each receiver of alerts: its `receiver`, `accepted`, `result` and `time`, and for a webhook the messages that are `waiting` or `given_up`.", content: {application/json: {}}}, "400": {description: "Invalid parameter.", content: {application/json: {}}}}
       x-examples: [{params: {type: alert}, status: 200}]
   /prometheus/api/v1/alerts:
     x-needs: rules

@@ -2,8 +2,9 @@
 
 use std::{collections::BTreeMap, io::Write};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use serde::Deserialize;
+use skald_http_formats::WARNING;
 use skald_logql::{Expr, syntax::ast::ResultStage};
 use skald_model::Labels;
 
@@ -32,7 +33,7 @@ enum Record {
 /// Runs `export`.
 ///
 /// # Errors
-/// If the export fails or is cut short, or writing to stdout fails.
+/// If the export fails, is cut short or may lack lines, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &ExportArgs) -> anyhow::Result<()> {
     let is_raw = session.mode == Mode::Raw;
     let range = args.range.resolve(session.now, &session.zone)?;
@@ -47,7 +48,7 @@ pub(crate) async fn run(session: &Session, args: &ExportArgs) -> anyhow::Result<
     params.extend((!args.columns.is_empty()).then(|| ("columns", args.columns.join(","))));
     let mut out = terminal::stdout().unless(is_raw);
     let mut written = 0;
-    download(session, params, |lines| {
+    let may_lack_lines = download(session, params, |lines| {
         // A server that does not know the parameter ignores it.
         if written == 0 && !args.columns.is_empty() && lines.starts_with(b"timestamp,labels,line") {
             bail!("this server cannot export chosen columns: upgrade it, or leave out --columns");
@@ -56,6 +57,7 @@ pub(crate) async fn run(session: &Session, args: &ExportArgs) -> anyhow::Result<
         Ok(out.write_all(lines).map_err(mark_closed_output)?)
     })
     .await?;
+    ensure!(!may_lack_lines, "the export has the lines that are left, but may lack others");
     if written == usize::from(format == "csv") {
         search::explain(session, &args.query, range).await;
     }
@@ -125,12 +127,12 @@ fn parse_line(text: &[u8]) -> anyhow::Result<Line> {
     }
 }
 
-/// Passes an export to `consume` as it arrives, in whole lines.
+/// Passes an export to `consume` as it arrives, in whole lines. Returns whether the server has warned of lost lines.
 async fn download(
     session: &Session,
     params: Params<'_>,
     mut consume: impl FnMut(&[u8]) -> anyhow::Result<()>,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<bool> {
     let mut response = session.client.download("loki/api/v1/export", params).await?;
     let mut pending = Vec::new();
     let mut last_line = Vec::new();
@@ -144,7 +146,7 @@ async fn download(
     if !pending.is_empty() {
         bail!(incomplete(&pending));
     }
-    Ok(())
+    Ok(response.headers().contains_key(WARNING))
 }
 
 /// Describes an export that was cut short. A server that could still give a cause has put it into the last line.

@@ -276,3 +276,17 @@ async fn hints_follow_the_code_of_an_error() {
         assert_eq!(run.stderr.contains("--org-id"), has_hint, "{run:?}");
     }
 }
+
+#[tokio::test]
+async fn only_an_export_that_may_lack_lines_ends_with_1() {
+    use skald_http_formats::{MAY_LACK_LINES, WARNING};
+    const LINE: &str = "{\"timestamp\":\"2023-11-14T22:13:21Z\",\"labels\":{},\"line\":\"left\"}\n";
+    let warned = async || ([(WARNING, MAY_LACK_LINES)], LINE);
+    let mut server = Server::start([]).await;
+    server.addr = serve(Router::new().route("/loki/api/v1/export", axum::routing::any(warned))).await;
+    for (args, code) in [(&["export"][..], 1), (&["query", "--context", "1"], 0)] {
+        let run = server.run(&[args, &["{app=\"shop\"}"], &RANGE].concat(), b"").await;
+        assert!(run.stdout.contains("left") && run.stderr.contains(MAY_LACK_LINES), "{}", run.stderr);
+        assert_eq!(run.code, Some(code), "{}", run.stderr);
+    }
+}

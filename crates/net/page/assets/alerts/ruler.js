@@ -16,6 +16,7 @@ import { writeTime } from '../time/time.js';
  * @property {Alert[]} [alerts]
  * @property {string} health
  * @property {string} lastError
+ * @property {string} [warning] says that the last evaluation may have lacked lines
  * @property {string} lastEvaluation
  */
 /** @typedef {{ name: string, file: string, interval: number, rules: Rule[] }} Group */

@@ -119,6 +119,7 @@ function card(group, rule, state, tools) {
     el('a', { href: `?${new URLSearchParams({ query: rule.query.trim() })}` }, el('code', null, rule.query.trim())),
     el('p', { class: 'quiet' }, facts.filter(Boolean).join(' · ')),
     rule.lastError && el('p', { class: 'problem' }, rule.lastError),
+    rule.warning && el('p', { class: 'problem' }, `Warning: ${rule.warning}`),
     alerts.length > 0 &&
       el(
         'div',

@@ -60,7 +60,7 @@ export function hasCode(error, ...codes) {
 export function commonHeaders() {
   // Request labels, structured metadata and parsed fields separately.
   /** @type {Record<string, string>} */
-  const headers = { 'X-Loki-Response-Encoding-Flags': 'categorize-labels' };
+  const headers = { 'X-Loki-Response-Encoding-Flags': 'categorize-labels,no-empty-series' };
   if (settings.tenant) headers['X-Scope-OrgID'] = settings.tenant;
   return headers;
 }

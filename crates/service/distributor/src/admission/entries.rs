@@ -242,12 +242,9 @@ pub(crate) fn cut_at_character(line: &[u8], max: usize) -> &[u8] {
     &line[..end]
 }
 
-/// Guesses the intended unit of a timestamp in 1970: the one in which it would be close to `now`.
+/// Guesses the intended unit of a timestamp in 1970.
 fn other_unit(timestamp: Timestamp, now: Timestamp) -> Option<&'static str> {
-    let units = [("seconds", 1_000_000_000), ("milliseconds", 1_000_000), ("microseconds", 1_000)];
-    let (now, given) = (now.as_nanos(), timestamp.as_nanos());
-    let fits = |nanos: i64| (now / 2..now.saturating_mul(2)).contains(&nanos);
-    units.into_iter().find(|&(_, factor)| given.checked_mul(factor).is_some_and(fits)).map(|(unit, _)| unit)
+    skald_http_formats::params::other_unit(timestamp.as_nanos(), now.as_nanos())
 }
 
 /// Formats a timestamp as RFC 3339 in UTC, in whole seconds.

@@ -60,6 +60,8 @@ pub(crate) struct Call {
     pub(crate) now_ns: i64,
     /// The client sent `X-Loki-Response-Encoding-Flags: categorize-labels`.
     pub(crate) categorize: bool,
+    /// See [`grafana::warns_only_on_series`].
+    pub(crate) warns_only_on_series: bool,
     /// The client is Grafana's Logs Drilldown.
     pub(crate) is_drilldown: bool,
 }

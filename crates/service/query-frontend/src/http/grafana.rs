@@ -1,12 +1,23 @@
 //! Adjustments of the requests that Grafana derives from a query or a line. Pure.
 
+use axum::http::HeaderMap;
 use skald_logql::{
     MetricExpr,
     label_names::ERROR_NAME,
     syntax::ast::{LabelFilter, NameOrMatcher, RangeAggregation, RangeOp, Stage},
 };
+use skald_server::{has_encoding_flag, wants_categorized_labels};
 
 use crate::{dispatch::split::MILLISECOND_NS, request::StreamsRequest};
+
+/// Returns whether the client is Grafana, which shows a graph's warnings only if the graph has a series.
+///
+/// Skald's own clients send Grafana's encoding flag too, and add a second one. An alert rule of Grafana shows no
+/// warning, and a series would keep it from its state *No data*.
+pub(crate) fn warns_only_on_series(headers: &HeaderMap) -> bool {
+    let is_alert = headers.contains_key("FromAlert");
+    wants_categorized_labels(headers) && !has_encoding_flag(headers, "no-empty-series") && !is_alert
+}
 
 /// Widens a listing of at most a millisecond to the whole milliseconds that it touches.
 ///

@@ -171,7 +171,9 @@ async fn serve_inner(
     let parallelism = limits.max_query_parallelism.max(1) as usize;
     let memory = Budget::within(shared.memory.share(Part::Queries), u64::MAX);
     let cache_control = parts.headers.get(header::CACHE_CONTROL).and_then(|v| v.to_str().ok()).unwrap_or("");
-    let (now_ns, omissions) = (shared.clock.now_ns(), Omissions::default());
+    let now_ns = shared.clock.now_ns();
+    let misread_time = skald_http_formats::params::misread_time(&params, now_ns);
+    let omissions = Omissions::new(misread_time.as_deref());
     let needs_all_lines = caller.needs_all_lines() || matches!(endpoint, Endpoint::Export);
     let history_age = if needs_all_lines { None } else { shared.history_age };
     let range = named_range(&endpoint, &params, now_ns);
@@ -202,6 +204,7 @@ async fn serve_inner(
         params,
         now_ns,
         categorize: wants_categorized_labels(&parts.headers),
+        warns_only_on_series: super::grafana::warns_only_on_series(&parts.headers),
         is_drilldown: largest::is_drilldown(&parts.headers),
     };
     let tenant = scope.name();
@@ -218,7 +221,10 @@ async fn serve_inner(
         error = active.listed.cancelled() => Err(error),
         shortage = out_of_memory(&memory) => Err(QueryError::busy(shortage.to_string())),
     };
-    let result = result.map_err(|error| caller.explain(error.after(query_timeout)));
+    let mut result = result.map_err(|error| caller.explain(error.after(query_timeout)));
+    if let (Err(error), Some(text)) = (&mut result, misread_time) {
+        error.message += &format!("; {text}");
+    }
     active.line.set_result(&result);
     let (body, warnings) = (result?, omissions.warnings());
     let headers = if let ResponseBody::Export(_, export) = &body { Some(export.format.headers()) } else { None };

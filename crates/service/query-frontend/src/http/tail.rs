@@ -53,8 +53,7 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(10);
 /// frontend answers its pings.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Maximum size of a querier's message: a hundred lines of the default maximum size (256 KB) with every byte escaped,
-/// plus a margin.
+/// Maximum size of a querier's message: a line far above the default of `max_line_size`, with every byte escaped.
 const MESSAGE_BYTES_MAX: usize = 256 << 20;
 
 /// Time that a stopping frontend waits for its clients to read their last lines.

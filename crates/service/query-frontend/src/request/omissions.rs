@@ -10,13 +10,21 @@ use skald_model::{TimeSet, time_range_ns};
 use skald_wire::pb::{self, omission::Cause};
 
 /// The omissions that the tasks of one request have reported. Clones share them.
-#[derive(Clone, Default)]
-pub(crate) struct Omissions(Arc<Mutex<Vec<pb::Omission>>>);
+#[derive(Clone)]
+pub(crate) struct Omissions {
+    reported: Arc<Mutex<Vec<pb::Omission>>>,
+    /// Says that the request has probably not asked for the times that its sender meant.
+    misread_time: Option<Arc<str>>,
+}
 
 impl Omissions {
+    pub(crate) fn new(misread_time: Option<&str>) -> Self {
+        Self { reported: Arc::default(), misread_time: misread_time.map(Arc::from) }
+    }
+
     /// Adds the omissions of a task. Validators span more time than the query, so their reads do not count.
     pub(crate) fn add(&self, reported: Vec<pb::Omission>, is_for_result: bool) {
-        let mut known = self.0.lock();
+        let mut known = self.reported.lock();
         for mut omission in reported {
             omission.is_read &= is_for_result;
             if !known.contains(&omission) {
@@ -27,7 +35,7 @@ impl Omissions {
 
     /// Notes that the result covers `times`, although no task may have read them yet.
     pub(crate) fn cover(&self, times: &TimeSet) {
-        let mut known = self.0.lock();
+        let mut known = self.reported.lock();
         for omission in known.iter_mut().filter(|omission| omission.cause() != Cause::IngestersDown) {
             omission.is_read |= times.overlaps(time_range_ns(omission.from_ns, omission.to_ns));
         }
@@ -35,13 +43,13 @@ impl Omissions {
 
     /// Returns whether a task has done without the ingesters.
     pub(crate) fn lack_ingesters(&self) -> bool {
-        self.0.lock().iter().any(|omission| omission.cause() == Cause::IngestersDown)
+        self.reported.lock().iter().any(|omission| omission.cause() == Cause::IngestersDown)
     }
 
     /// Returns one warning for each cause that concerns the result.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let known = self.0.lock();
-        let mut warnings = Vec::new();
+        let known = self.reported.lock();
+        let mut warnings = Vec::from_iter(self.misread_time.iter().map(|text| format!("{MAY_LACK_LINES}: {text}")));
         for cause in [Cause::GivenUp, Cause::Forgotten, Cause::IngestersDown] {
             let read = known.iter().filter(|omission| omission.is_read && omission.cause() == cause);
             let ranges = read.map(|omission| (omission.from_ns, omission.to_ns));

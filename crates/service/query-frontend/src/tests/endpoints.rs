@@ -129,3 +129,21 @@ async fn volumes_as_logs_drilldown_asks_for_them() {
         assert!(status == 200 && body.starts_with(&expect), "{uri}: {body}");
     }
 }
+
+#[tokio::test]
+async fn a_time_in_another_unit_gets_a_warning() {
+    let world = World::new(Limits::default(), hourly);
+    let uri =
+        |start: i64, end: i64| format!("/loki/api/v1/query_range?query=%7Bapp%3D%22x%22%7D&start={start}&end={end}");
+    for (unit_ns, name) in [(1, None), (1_000, Some("microseconds")), (1_000_000, Some("milliseconds")), (SECOND, None)]
+    {
+        let (start, end) = ((NOW - HOUR) / unit_ns, NOW / unit_ns);
+        let expect = name.map(|name| format!("start={start} looks like {name}"));
+        let (_, header) = world.header(&uri(start, end), &[], skald_http_formats::WARNING).await;
+        // With a right end, the range is too long.
+        let texts = [header, world.whole(&uri(start, end), &[]).await.1, world.whole(&uri(start, NOW), &[]).await.1];
+        for text in texts {
+            assert_eq!(text.contains(expect.as_deref().unwrap_or("looks like")), name.is_some(), "{unit_ns}: {text}");
+        }
+    }
+}

@@ -71,3 +71,32 @@ async fn only_the_histogram_drops_errors_and_only_once() {
         assert_eq!(task.query.matches("drop __error__").count(), drops, "{tags} {query}");
     }
 }
+
+#[tokio::test]
+async fn only_an_empty_graph_of_grafana_that_may_lack_lines_gets_a_series() {
+    const FLAGS: &str = "x-loki-response-encoding-flags";
+    const GRAFANA: (&str, &str) = (FLAGS, "categorize-labels");
+    let world = World::new(Limits::default(), |task| match task {
+        Task::Metric(task) => Ok(instants::evaluate(task).0),
+        _ => Err(RpcError::Invalid("no querier".into())),
+    });
+    let query = utf8_percent_encode("sum(count_over_time({app=`x`} |= `absent` [1m]))", NON_ALPHANUMERIC);
+    let cause = pb::omission::Cause::GivenUp.into();
+    let cases: [(&str, bool, &[(&str, &str)], &str); 7] = [
+        ("query_range", true, &[GRAFANA], r#"[{"metric":{},"values":[]}]"#),
+        ("query_range", false, &[GRAFANA], "[]"),
+        ("query_range", true, &[], "[]"),
+        ("query_range", true, &[(FLAGS, "categorize-labels,no-empty-series")], "[]"),
+        ("query_range", true, &[GRAFANA, ("fromalert", "true")], "[]"),
+        ("query", true, &[GRAFANA], "[]"),
+        ("query", false, &[], "[]"),
+    ];
+    for (path, is_lost, headers, expect) in cases {
+        let omission = is_lost.then_some(pb::Omission { cause, from_ns: 0, to_ns: NOW, is_read: true });
+        *world.scheduler.omissions.lock() = Vec::from_iter(omission);
+        let headers = [headers, &[("cache-control", "no-cache")]].concat();
+        let (_, body) = world.whole(&format!("/loki/api/v1/{path}?query={query}&step=60"), &headers).await;
+        assert!(body.contains(&format!(r#""result":{expect}"#)), "{path} {headers:?}: {body}");
+        assert_eq!(body.contains("have been given up"), is_lost, "{body}");
+    }
+}

@@ -47,6 +47,8 @@ pub(super) struct Scheduler {
     pub(super) no_optimizations: Mutex<Vec<bool>>,
     /// The number of queriers that ignore this field. A task tries them first.
     pub(super) old_queriers: AtomicUsize,
+    /// Every outcome reports these.
+    pub(super) omissions: Mutex<Vec<pb::Omission>>,
 }
 
 #[async_trait]
@@ -68,7 +70,7 @@ impl SchedulerApi for Scheduler {
             outcome: Some(outcome),
             stats: Some(stats),
             querier,
-            omissions: Vec::new(),
+            omissions: self.omissions.lock().clone(),
             no_optimizations: request.no_optimizations && !is_old,
             basis: basis.filter(|_| !is_old),
             semantics_version: if is_old { 0 } else { skald_logql::SEMANTICS_VERSION },
@@ -103,6 +105,7 @@ impl World {
             slots: AtomicUsize::new(0),
             no_optimizations: Mutex::default(),
             old_queriers: AtomicUsize::new(0),
+            omissions: Mutex::default(),
             last_caller: Mutex::default(),
             last_actors: Mutex::default(),
             last_avoided: Mutex::default(),

@@ -50,6 +50,8 @@ pub(super) struct RuleForm {
     pub(super) alerts: Option<Vec<AlertForm>>,
     health: String,
     last_error: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warning: Option<String>,
     #[serde(rename = "type")]
     pub(super) kind: String,
     last_evaluation: String,
@@ -111,6 +113,7 @@ impl RuleForm {
             alerts: alerting.then(|| status.alerts.active().map(AlertForm::new).collect()),
             health: health(status.health).to_owned(),
             last_error: status.last_error.clone(),
+            warning: status.warning.clone(),
             kind: if alerting { "alerting" } else { "recording" }.to_owned(),
             last_evaluation: instant(status.evaluated),
             evaluation_time: status.duration.as_secs_f64(),

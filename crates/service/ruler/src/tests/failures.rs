@@ -57,6 +57,17 @@ async fn wait_until_shown(ruler: &Ruler, text: &str) {
 }
 
 #[tokio::test]
+async fn a_rule_that_may_lack_lines_fires_and_shows_the_warning() {
+    let site = Site::new().await;
+    *site.world.warning.lock() = Some("the result may lack lines");
+    let ruler = site.ruler_with(GROUP).await;
+    site.next_alert().await;
+    wait_until_shown(&ruler, r#""health":"ok","lastError":"","warning":"the result may lack lines""#).await;
+    *site.world.warning.lock() = None;
+    wait_until_shown(&ruler, r#""health":"ok","lastError":"","type""#).await;
+}
+
+#[tokio::test]
 async fn an_alert_fires_and_survives_a_restart_while_the_bucket_hangs() {
     let site = Site::new().await;
     *site.world.value.lock() = None;

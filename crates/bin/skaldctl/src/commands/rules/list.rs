@@ -45,6 +45,7 @@ struct Rule {
     state: String,
     health: String,
     last_error: String,
+    warning: Option<String>,
     alerts: Vec<serde::de::IgnoredAny>,
 }
 
@@ -69,9 +70,10 @@ fn text(groups: &[Group], palette: Palette) -> String {
     let marked = |on: bool| if on { palette.alarm() } else { plain };
     let row = |group: &Group, rule: &Rule| {
         let state = if rule.state.is_empty() { "records" } else { &rule.state };
-        let health = match rule.last_error.as_str() {
-            "" => rule.health.clone(),
-            error => format!("{}: {error}", rule.health),
+        let health = match (rule.last_error.as_str(), &rule.warning) {
+            ("", None) => rule.health.clone(),
+            ("", Some(warning)) => format!("{}, but {warning}", rule.health),
+            (error, _) => format!("{}: {error}", rule.health),
         };
         vec![
             (group.file.clone(), plain),
@@ -79,7 +81,7 @@ fn text(groups: &[Group], palette: Palette) -> String {
             (rule.name.clone(), plain),
             (state.to_owned(), marked(rule.state == "firing")),
             (if rule.state.is_empty() { "-".to_owned() } else { rule.alerts.len().to_string() }, plain),
-            (health, marked(!rule.last_error.is_empty())),
+            (health, marked(!rule.last_error.is_empty() || rule.warning.is_some())),
         ]
     };
     let rows: Vec<_> = groups.iter().flat_map(|group| group.rules.iter().map(move |rule| row(group, rule))).collect();
@@ -95,6 +97,7 @@ mod tests {
         let groups: Groups = serde_json::from_str(
             r#"{"groups":[{"name":"g","file":"web","interval":60,"rules":[
                 {"name":"Errors","state":"firing","health":"ok","lastError":"","alerts":[{"value":"1"}],"type":"alerting"},
+                {"name":"Gaps","state":"pending","health":"ok","warning":"the result may lack lines"},
                 {"name":"app:lines","health":"err","lastError":"no frontend","type":"recording"}]}]}"#,
         )
         .unwrap();
@@ -102,6 +105,7 @@ mod tests {
             text(&groups.groups, Palette::new(false)),
             "NAMESPACE  GROUP  RULE       STATE    ALERTS  HEALTH\n\
              web        g      Errors     firing        1  ok\n\
+             web        g      Gaps       pending       0  ok, but the result may lack lines\n\
              web        g      app:lines  records       -  err: no frontend\n"
         );
     }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use skald_logql::{Expr, MetricExpr};
-use skald_model::{Direction, ErrorCode};
+use skald_model::{Direction, ErrorCode, Labels};
 
 use super::{Call, ExplainRequest, encode, parsed};
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
     },
     inner_query::{InnerResults, resolve_inner_queries, resolve_log},
     log_query::{Cursor, Export, Format, LinesQuery, Page, read_lines, run_log_query},
-    merge::Stats,
+    merge::{Series, Stats},
     metric_query::{aligned_steps, run_instant_query, run_range_query},
     request::{InstantRequest, RangeRequest, check, takes_all_fields},
 };
@@ -74,7 +74,7 @@ pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, 
             engine.dispatcher.work(write).await
         }
         Expr::Metric(metric) => {
-            let (series, mut stats) = match &range {
+            let (mut series, mut stats) = match &range {
                 Some(range) => {
                     let mut result = run_range_query(engine, &call.request, range, metric).await;
                     if let Some(request) = call.largest_instead(&result) {
@@ -84,6 +84,9 @@ pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, 
                 }
                 None => Default::default(),
             };
+            if series.is_empty() && call.warns_only_on_series && !call.request.omissions.warnings().is_empty() {
+                series.push(Series { labels: Labels::empty(), samples: Vec::new() });
+            }
             inner.add_to(&mut stats);
             let mut stats = call.shown(stats, &[]);
             let write = move || {
@@ -157,7 +160,7 @@ pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, Query
     };
     let time_ns = instant.time_ns;
     if check::time_range(time_ns, time_ns, call.now_ns, &call.request.limits)?.is_none() {
-        return Ok(response::vector_body(&[], &Stats::default()).into());
+        return Ok(response::vector_body(&[], &call.shown(Stats::default(), &[])).into());
     }
     first_step(call, metric, time_ns, 0)?;
     let inner = resolve_inner_queries(engine, &call.request, &mut instant.query, &mut expr, (time_ns, time_ns)).await?;
