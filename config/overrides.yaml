@@ -39,5 +39,4 @@ overrides:
         regex: '(?i)(bearer )[\w.~+/=%:|-]+'
         replacement: '$1<redacted>'
     demote_labels:
-      over_limit: true
       max_values: 500

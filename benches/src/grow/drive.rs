@@ -157,7 +157,8 @@ impl Workload {
             }
             Self::RefusedLabels => {
                 let mut labels = String::new();
-                (0..10 * number).try_for_each(|i| write!(labels, r#""label{i}":"value","#))?;
+                // These names cannot be demoted.
+                (0..10 * number).try_for_each(|i| write!(labels, r#""__label{i}":"value","#))?;
                 let labels = labels.trim_end_matches(',');
                 server.push(&format!(r#"{{"stream":{{{labels}}},"values":[["{at}","x"]]}}"#), 400).await
             }

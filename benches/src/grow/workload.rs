@@ -87,7 +87,7 @@ impl Workload {
             Self::Streams | Self::ListedStreams => "max_global_streams_per_user 5000",
             Self::Tenants | Self::Overrides => "none",
             Self::Entries | Self::RefusedEntries => "distributor.max_recv_msg_size 100MB",
-            Self::LineKilobytes => "max_line_size 256KB",
+            Self::LineKilobytes => "max_line_size 1MB",
             Self::MetadataNames => "max_structured_metadata_entries_count 128, of one entry",
             Self::RefusedLabels => "max_label_names_per_series 15",
             Self::Alternatives => "max_query_memory 512MB",

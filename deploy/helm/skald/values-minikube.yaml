@@ -9,8 +9,6 @@ config:
   limits_config:
     ingestion_rate_mb: 32
     ingestion_burst_size_mb: 64
-    # An agent that sends all labels of a pod can exceed the limit of 15, and drops the lines that are rejected.
-    demote_labels: {over_limit: true}
 defaults:
   replicas: 1
   resources: {requests: {cpu: 20m, memory: 64Mi}, limits: {memory: 512Mi}}

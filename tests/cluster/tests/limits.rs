@@ -62,7 +62,7 @@ const CASES: [Case; 21] = [
     ),
     (
         "max_label_names_per_series",
-        "{max_label_names_per_series: _}",
+        "{max_label_names_per_series: _, demote_labels: {over_limit: false}}",
         "1",
         Action::Push(&[("app", "x"), ("b", "y")], 0, 1, &[]),
         &["2 label names", "limit 1"],
@@ -76,7 +76,7 @@ const CASES: [Case; 21] = [
     ),
     (
         "max_label_value_length",
-        "{max_label_value_length: _}",
+        "{max_label_value_length: _, demote_labels: {over_limit: false}}",
         "2",
         Action::Push(&[("app", "long")], 0, 1, &[]),
         &["4 bytes", "limit: 2"],

@@ -118,3 +118,39 @@ async fn a_list_of_too_many_values_is_cut_with_a_warning() -> Result<()> {
     ensure!(values(&caller, "trace_id", "", "200m").await?.split(' ').count() == 66);
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn labels_beyond_the_default_limits_still_restrict_expire_and_mask() -> Result<()> {
+    let overrides = tempfile::NamedTempFile::new()?;
+    let tenant = r#"{retention_stream: [{selector: '{owner_id="brief"}', period: 1d}],
+        ingestion_rules: [{name: tokens, action: replace, regex: 'token=\w+', replacement: masked}]}"#;
+    std::fs::write(&overrides, format!("overrides: {{t: {tenant}}}"))?;
+    let settings =
+        [&format!("-runtime_config.file={}", overrides.path().display()), "-compactor.retention_enabled=true"];
+    let users = [("own", r#"{owner_id="own"}"#), ("others", r#"{owner_id!="own"}"#)];
+    let users = users.map(|(name, selector)| user(name, &["t"], &["query"], &json!({"t": selector})));
+    let skald = Skald::start(users.into(), &settings).await?;
+    let stream = |owner: &str| {
+        let mut labels =
+            json!({"app": "shop", "owner_id": owner, "note": format!("token=secret {}", "x".repeat(3000))});
+        (0..15).for_each(|number| labels[format!("label_{number}")] = "x".into());
+        let line = |age: i64, name| json!([(now() - age * HOUR_NS).to_string(), format!("{name}:{owner}")]);
+        json!({"stream": labels, "values": [line(48, "old"), line(1, "new")]})
+    };
+    skald.as_user("admin", "t").push(&["own", "other", "brief"].map(stream)).await?;
+    for phase in ["in memory", "stored"] {
+        for (name, expect) in [("own", "new:own old:own"), ("others", "new:brief new:other old:other")] {
+            let params = [("query", r#"{app="shop"}"#), ("since", "3d")];
+            let found = get(&skald.as_user(name, "t"), "query_range", &params).await?;
+            let streams = found["data"]["result"].as_array().into_iter().flatten();
+            let values = streams.flat_map(|stream| stream["values"].as_array().into_iter().flatten());
+            let mut lines: Vec<_> = values.filter_map(|value| value[1].as_str()).collect();
+            lines.sort_unstable();
+            ensure!(lines.join(" ") == expect, "{phase}, {name}: {lines:?}");
+            let text = found.to_string();
+            ensure!(text.contains("masked xxx") && !text.contains("secret"), "{phase}, {name}: {text}");
+        }
+        store(&skald).await?;
+    }
+    Ok(())
+}

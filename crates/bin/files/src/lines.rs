@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 pub(crate) const READ_BYTES: usize = 256 * 1024;
 /// Target size of a chunk, which bounds the memory between reader and sender.
 const CHUNK_BYTES: usize = 64 * 1024;
-/// Longer lines are not log lines. By default, servers reject lines from 256 kB.
+/// Longer lines are not log lines. By default, servers reject lines above 1 MiB.
 pub(crate) const LINE_BYTES_MAX: usize = 8 << 20;
 
 /// Raw lines, including their line endings.

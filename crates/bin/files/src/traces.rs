@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-/// A joined entry ends before the default of `max_line_size`. The rest of its lines form the next one.
+/// A joined entry ends before Loki's default of `max_line_size`. The rest of its lines form the next one.
 pub(crate) const JOINED_BYTES_MAX: usize = 250_000;
 
 /// The lines of a stack trace in Java, .NET, Python, Node, Ruby, PHP, Go and Rust.

@@ -63,13 +63,19 @@ impl<'l> Demotion<'l> {
         self.is_exempt(name) && !exceeds(name.len() + value.len(), self.0.max_structured_metadata_size.as_usize())
     }
 
+    /// Returns whether a setting other than `max_values` may demote this label of a stream with `count` labels.
+    pub fn may_demote(self, name: &str, value: &str, count: usize) -> bool {
+        let is_over_limit = exceeds(count, self.0.max_label_names_per_series as usize)
+            || exceeds(value.len(), self.0.max_label_value_length as usize);
+        // A client's own `DEMOTED_VALUE` is demoted for every tenant, because queries look for its value in the rows.
+        value == DEMOTED_VALUE || self.is_listed(name) || (self.0.demote_labels.over_limit && is_over_limit)
+    }
+
     /// Returns the labels to store for a valid stream, or `None` if no label is demoted. `dynamic` has the tenant's
     /// counts, if `max_values` is set, and the timestamp of the stream's newest line.
     pub fn apply(self, labels: &Labels, mut dynamic: Option<(&mut Cardinality, Timestamp)>) -> Option<Labels> {
         let settings = &self.0.demote_labels;
-        // A client's own `DEMOTED_VALUE` is demoted for every tenant, because queries look for its value in the rows.
-        let is_off = settings.names.is_empty() && !settings.over_limit && dynamic.is_none();
-        if is_off && labels.iter().all(|(_, value)| value != DEMOTED_VALUE) {
+        if dynamic.is_none() && !labels.iter().any(|(name, value)| self.may_demote(name, value, labels.len())) {
             return None;
         }
         let mut pairs: Vec<_> = labels.iter().collect();
@@ -164,8 +170,8 @@ mod tests {
 
     #[test]
     fn demoted_labels() {
-        const TWO: &str = "{demote_labels: {over_limit: true}, max_label_names_per_series: 2, enforced_labels: [zz]}";
-        const SHORT: &str = "{demote_labels: {over_limit: true}, max_label_value_length: 3}";
+        const TWO: &str = "{max_label_names_per_series: 2, enforced_labels: [zz]}";
+        const SHORT: &str = "{max_label_value_length: 3}";
         const LISTED: &str = "{demote_labels: {names: [pod, ip]}}";
         // (limits, labels, the demoted names)
         for (limits, labels, expect) in [

@@ -14,7 +14,7 @@ use crate::{
     rules::{Action, Rule},
 };
 
-/// Bytes by which one replacement may enlarge a text. Such a line is far above any `max_line_size` in use.
+/// Bytes by which one replacement may enlarge a text. Such a line is above the default of `max_line_size`.
 const GROWTH_BYTES_MAX: usize = 1 << 20;
 
 /// The effect of rules on one stream.

@@ -72,7 +72,7 @@ pub enum RuleAction {
 }
 
 /// Labels that are stored as structured metadata, so that their values do not create streams.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DemoteLabels {
     /// Default none. These labels are always [demoted](ingestion.md#demoted-labels): they are stored with each line, so
@@ -82,12 +82,18 @@ pub struct DemoteLabels {
     /// [tests the structured metadata](ingestion.md#use-metadata-in-selectors) of lines whose stream has no such label, as
     /// it does for `detected_level`. This includes the lines that are already stored.
     pub metadata: Vec<String>,
-    /// Default `false`. If true, labels beyond `max_label_names_per_series` or `max_label_value_length` are demoted,
-    /// and their stream is accepted.
+    /// Default `true`. If true, labels beyond `max_label_names_per_series` or `max_label_value_length` are demoted.
+    /// If false, their stream is rejected, as in Loki.
     pub over_limit: bool,
     /// Default `0`. A label with more distinct values than this in an hour is demoted. So is the label with the most
     /// values when the streams approach `max_global_streams_per_user`. `0` disables both.
     pub max_values: u32,
+}
+
+impl Default for DemoteLabels {
+    fn default() -> Self {
+        Self { names: Vec::new(), metadata: Vec::new(), over_limit: true, max_values: 0 }
+    }
 }
 
 impl DemoteLabels {

@@ -97,7 +97,7 @@ pub struct Limits {
     /// Default `15MB`. One stream, or each shard of a split stream, may receive this much at once. A larger push needs
     /// the whole burst to be unused. `0` disables both this limit and `per_stream_rate_limit`.
     pub per_stream_rate_limit_burst: ByteSize,
-    /// Default `256KB`. Lines longer than this are rejected, unless `max_line_size_truncate` is true. Those of OTLP
+    /// Default `1MB`. Lines longer than this are rejected, unless `max_line_size_truncate` is true. Those of OTLP
     /// records and JSON documents are [truncated](ingestion.md#large-records). `0` means no limit.
     pub max_line_size: ByteSize,
     /// Default `false`. If true, long lines are truncated to `max_line_size` instead of rejected.
@@ -120,12 +120,13 @@ pub struct Limits {
     pub ingestion_tenant_shard_size: u32,
 
     // --- labels
-    /// Default `15`. Streams with more labels than this are rejected. `service_name` is not counted. `0` means no
-    /// limit.
+    /// Default `15`. A stream's further labels are [demoted](ingestion.md#demoted-labels). Without
+    /// `demote_labels.over_limit`, the stream is rejected. `service_name` is not counted. `0` means no limit.
     pub max_label_names_per_series: u32,
     /// Default `1024`. A stream is rejected if the name of a label has more bytes than this. `0` means no limit.
     pub max_label_name_length: u32,
-    /// Default `2048`. A stream is rejected if the value of a label has more bytes than this. `0` means no limit.
+    /// Default `2048`. A label whose value has more bytes is demoted. Without `demote_labels.over_limit`, its stream is
+    /// rejected. `0` means no limit.
     pub max_label_value_length: u32,
     /// Default none. Streams that lack one of these labels are rejected.
     pub enforced_labels: Vec<String>,
@@ -262,7 +263,7 @@ impl Default for Limits {
             ingestion_burst_size_mb: 32.0,
             per_stream_rate_limit: ByteSize::mib(3),
             per_stream_rate_limit_burst: ByteSize::mib(15),
-            max_line_size: ByteSize::kib(256),
+            max_line_size: ByteSize::mib(1),
             max_line_size_truncate: false,
             catch_up: CatchUp::default(),
             ingestion_rules: Vec::new(),

@@ -29,6 +29,8 @@ const INDEX_LABELS: [&str; 19] = [
     "k8s.workload",
 ];
 
+const RESOURCE_RULES: &str = "resource_attributes.attributes_config";
+
 /// Rules for the attributes of pushes to `/otlp/v1/logs`. The first rule that names an attribute
 /// decides; attributes without a rule become structured metadata.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -118,15 +120,54 @@ impl OtlpConfig {
         action(&self.log_attributes, name)
     }
 
-    /// Validates the rules. Returns one message per problem, each naming its key.
-    pub(crate) fn problems(&self) -> Vec<String> {
-        let lists = [
-            ("resource_attributes.attributes_config", &self.resource_attributes.attributes_config),
+    /// Finds the rules that are overruled. Returns the key of their list, and words that follow "has no effect".
+    pub fn overruled(&self) -> Vec<(&'static str, String)> {
+        let mut found = Vec::new();
+        let labels = self.overruled_by_default_labels();
+        if !labels.is_empty() {
+            let cause = "while ignore_defaults is false: the default labels come before all rules";
+            found.push((RESOURCE_RULES, format!("on {} {cause}", labels.join(", "))));
+        }
+        for (key, rules) in self.lists() {
+            let mut names = Vec::new();
+            for rule in rules {
+                let overruled = rule.attributes.iter().filter(|name| action(rules, name) != rule.action);
+                names.extend(overruled.map(String::as_str));
+            }
+            if !names.is_empty() {
+                found.push((key, format!("in its later rule for {}: the first rule decides", names.join(", "))));
+            }
+        }
+        found
+    }
+
+    /// The default labels for which a rule has another action.
+    fn overruled_by_default_labels(&self) -> Vec<&'static str> {
+        let ResourceAttributes { ignore_defaults, attributes_config: rules } = &self.resource_attributes;
+        if *ignore_defaults {
+            return Vec::new();
+        }
+        // A regex such as `.*` is meant for the remaining attributes.
+        let takes_all = |rule: &AttributeRule| rule.regex.is_some() && INDEX_LABELS.iter().all(|it| rule.matches(it));
+        let is_overruled = |name: &&str| {
+            let first = rules.iter().find(|rule| rule.matches(name));
+            first.is_some_and(|rule| rule.action != AttributeAction::IndexLabel && !takes_all(rule))
+        };
+        INDEX_LABELS.into_iter().filter(is_overruled).collect()
+    }
+
+    fn lists(&self) -> [(&'static str, &[AttributeRule]); 3] {
+        [
+            (RESOURCE_RULES, &self.resource_attributes.attributes_config),
             ("scope_attributes", &self.scope_attributes),
             ("log_attributes", &self.log_attributes),
-        ];
+        ]
+    }
+
+    /// Validates the rules. Returns one message per problem, each naming its key.
+    pub(crate) fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
-        for (key, rules) in lists {
+        for (key, rules) in self.lists() {
             if rules.iter().any(|rule| rule.attributes.is_empty() == rule.regex.is_none()) {
                 problems.push(format!("otlp_config.{key}: each rule needs either attributes or regex"));
             }
@@ -189,6 +230,23 @@ mod tests {
         assert_eq!(with(false).of_resource("k8s.pod.name"), IndexLabel);
         assert_eq!(with(true).of_resource("k8s.pod.name"), StructuredMetadata);
         assert_eq!(with(true).of_scope("host"), StructuredMetadata);
+    }
+
+    #[test]
+    fn overruled_rules() {
+        use AttributeAction::{Drop, IndexLabel, StructuredMetadata};
+        for (rules, expect) in [
+            (vec![rule(StructuredMetadata, &["k8s.pod.name", "host"], "")], "on k8s.pod.name while ignore_defaults"),
+            (vec![rule(Drop, &[], "cloud.*")], "on cloud.region, cloud.availability_zone while"),
+            (vec![rule(Drop, &[], "h.*"), rule(IndexLabel, &["host", "os"], "")], "in its later rule for host:"),
+            (vec![rule(IndexLabel, &["host", "k8s.pod.name"], ""), rule(Drop, &[], ".*")], ""),
+            (vec![rule(IndexLabel, &["k8s.pod.name"], ""), rule(Drop, &[], "k8s.pod.*")], ""),
+        ] {
+            let resource_attributes = ResourceAttributes { ignore_defaults: false, attributes_config: rules };
+            let found = OtlpConfig { resource_attributes, ..OtlpConfig::default() }.overruled();
+            assert_eq!(found.len(), usize::from(!expect.is_empty()), "{found:?}");
+            assert!(found.iter().all(|(_, text)| text.starts_with(expect)), "{found:?}");
+        }
     }
 
     #[test]

@@ -7,7 +7,7 @@ use skald_model::Timestamp;
 
 /// The journal's own limit on a name.
 const NAME_BYTES_MAX: usize = 64;
-/// Longer values, such as core dumps, are cut. This is just below the default of `max_line_size`.
+/// Longer values, such as core dumps, are cut. This is just below Loki's default of `max_line_size`.
 const VALUE_BYTES_MAX: usize = 250_000;
 /// Beyond this size, an entry takes no further field but its message.
 const ENTRY_BYTES_MAX: usize = 1 << 20;

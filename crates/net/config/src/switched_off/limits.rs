@@ -43,6 +43,9 @@ fn pushes(found: &mut Found<'_>, path: &str, limits: &Limits) {
     if !limits.reject_old_samples && !limits.reject_old_samples_max_age.is_zero() {
         off!(found, path, limits, [reject_old_samples_max_age], "while reject_old_samples is false");
     }
+    for (list, reason) in limits.otlp_config.overruled() {
+        found.add(path, &format!("otlp_config.{list}"), &reason);
+    }
     if !limits.discover_log_levels {
         off!(found, path, limits, [log_level_fields], "while discover_log_levels is false");
     }

@@ -55,7 +55,9 @@ limit_burst limits_config: {per_stream_rate_limit_burst: 9MB, per_stream_rate_li
 rate_limit limits_config: {per_stream_rate_limit: 1MB, per_stream_rate_limit_burst: <0|9MB>}
 truncate limits_config: {max_line_size_truncate: true, max_line_size: <0|1KB>}
 catch_up.min_age limits_config: {catch_up: {min_age: 5m, enabled: <false|true>}}
-over_limit limits_config: {demote_labels: {over_limit: true}, max_label_names_per_series: 0, max_label_value_length: <0|99>}
+over_limit limits_config: {demote_labels: {over_limit: false}, max_label_names_per_series: 0, max_label_value_length: <0|99>}
+attributes_config limits_config: {otlp_config: {resource_attributes: {attributes_config: [{attributes: [k8s.pod.name]}], ignore_defaults: <false|true>}}}
+log_attributes limits_config: {otlp_config: {log_attributes: [{action: drop, attributes: [<a|b>]}, {attributes: [a]}]}}
 max_age limits_config: {reject_old_samples_max_age: 1d, reject_old_samples: <false|true>}
 log_level_fields limits_config: {log_level_fields: [l], discover_log_levels: <false|true>}
 per_rule_group {limits_config: {ruler_max_rules_per_rule_group: 1}, ruler: {enable_api: <false|true>}}

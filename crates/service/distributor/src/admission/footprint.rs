@@ -3,8 +3,8 @@
 //! Shared metadata and demoted labels occur once in a body, but are checked and encoded for each entry.
 
 use skald_http_formats::push::{Pair, PushBodyError, PushStream};
+use skald_ingestion::Demotion;
 use skald_limits::Limits;
-use skald_model::DEMOTED_VALUE;
 
 /// Memory for an entry without its text: its lengths and level, its shifted timestamp, and the record of its rejection.
 const ENTRY_BYTES: usize = 96;
@@ -73,11 +73,9 @@ fn shared_bytes(stream: &PushStream<'_>) -> usize {
 
 /// Size of the labels that may become metadata of each entry.
 fn demoted_bytes(stream: &PushStream<'_>, limits: &Limits) -> usize {
-    let settings = &limits.demote_labels;
-    let may_be_any = settings.over_limit || settings.max_values > 0;
-    pair_bytes(stream.labels.iter().filter(|(name, value)| {
-        may_be_any || value == DEMOTED_VALUE || settings.names.iter().any(|listed| listed == name)
-    }))
+    let (demotion, count) = (Demotion::new(limits), stream.labels.len());
+    let may_be_any = limits.demote_labels.max_values > 0;
+    pair_bytes(stream.labels.iter().filter(|(name, value)| may_be_any || demotion.may_demote(name, value, count)))
 }
 
 #[cfg(test)]
@@ -100,6 +98,17 @@ mod tests {
             let metadata = vec![("a".into(), "x".repeat(64 << 10).into())];
             let stream = PushStream { labels: Vec::new(), entries: entries.collect(), metadata };
             assert_eq!(of_admission(&[stream], &limits).ok().map(|bytes| bytes >> 20), mebibytes);
+        }
+    }
+
+    #[test]
+    fn only_labels_beyond_a_limit_count_for_each_entry() {
+        for (count, first_bytes, expect) in [(15, 3, 0), (15, 2049, PAIR_BYTES + 2050), (16, 3, 16 * (PAIR_BYTES + 4))]
+        {
+            let label = |at| ("a".into(), "x".repeat(if at == 0 { first_bytes } else { 3 }).into());
+            let labels = (0..count).map(label).collect();
+            let stream = PushStream { labels, entries: Vec::new(), metadata: Vec::new() };
+            assert_eq!(demoted_bytes(&stream, &Limits::default()), expect, "{count} {first_bytes}");
         }
     }
 }

@@ -156,6 +156,7 @@ mod tests {
             max_label_names_per_series: 2,
             max_label_name_length: 5,
             max_label_value_length: 3,
+            demote_labels: skald_limits::DemoteLabels { over_limit: false, ..Default::default() },
             enforced_labels: vec!["team".into()],
             discover_service_name: Vec::new(),
             ..Limits::default()

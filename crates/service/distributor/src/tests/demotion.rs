@@ -10,7 +10,7 @@ async fn stored_rows_and_rejections() {
     const META: &str = "demote_labels: {metadata: [pod]}";
     const LEVEL: &str = "demote_labels: {metadata: [detected_level]}, discover_log_levels: true";
     const BOTH: &str = "{b=__demoted__} x a=2 b=1 b_extracted=3";
-    const OVER: &str = "demote_labels: {over_limit: true}";
+    const ONLY_POD: &str = "demote_labels: {names: [pod], over_limit: false}";
     const ONE: &str = "max_label_names_per_series: 1";
     const SHORT: &str = "max_label_value_length: 3";
     // (settings, labels, entry, the stored row or part of the error)
@@ -29,16 +29,16 @@ async fn stored_rows_and_rejections() {
             Ok("{pod=__demoted__} x pod=p pod_extracted=r pod_extracted_extracted=q"),
         ),
         (&[], "a=__demoted__", "x|a=forged", Ok("{a=__demoted__} x a=__demoted__ a_extracted=forged")),
-        (&[OVER, ONE], "app=a b=2 c=3", "x", Ok("{app=a, b=__demoted__, c=__demoted__} x b=2 c=3")),
-        (&[POD, ONE], "a=1 pod=p", "x", Ok("{a=1, pod=__demoted__} x pod=p")),
-        (&[POD, ONE], "a=1 b=2 pod=p", "x", Err("max_label_names_per_series")),
-        (&[OVER, ONE, "enforced_labels: [a, b]"], "a=1 b=2", "x", Err("max_label_names_per_series")),
-        (&[OVER, ONE, "max_structured_metadata_entries_count: 1"], "a=1 b=2 c=3", "x", Err("3 label names")),
-        (&[OVER, SHORT], "a=1234", "x", Ok("{a=__demoted__} x a=1234")),
-        (&[OVER, SHORT], "service_name=1234", "x", Err("max_label_value_length")),
-        (&[OVER, SHORT, "max_structured_metadata_size: 4B"], "a=1234", "x", Err("max_label_value_length")),
+        (&[ONE], "app=a b=2 c=3", "x", Ok("{app=a, b=__demoted__, c=__demoted__} x b=2 c=3")),
+        (&[ONLY_POD, ONE], "a=1 pod=p", "x", Ok("{a=1, pod=__demoted__} x pod=p")),
+        (&[ONLY_POD, ONE], "a=1 b=2 pod=p", "x", Err("max_label_names_per_series")),
+        (&[ONE, "enforced_labels: [a, b]"], "a=1 b=2", "x", Err("max_label_names_per_series")),
+        (&[ONE, "max_structured_metadata_entries_count: 1"], "a=1 b=2 c=3", "x", Err("3 label names")),
+        (&[SHORT], "a=1234", "x", Ok("{a=__demoted__} x a=1234")),
+        (&[SHORT], "service_name=1234", "x", Err("max_label_value_length")),
+        (&[SHORT, "max_structured_metadata_size: 4B"], "a=1234", "x", Err("max_label_value_length")),
         (
-            &[OVER, SHORT, "discover_service_name: [app, job]"],
+            &[SHORT, "discover_service_name: [app, job]"],
             "app=1234 job=j",
             "x",
             Ok("{app=__demoted__, job=j, service_name=j} x app=1234"),

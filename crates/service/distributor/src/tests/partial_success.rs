@@ -18,7 +18,10 @@ async fn status(distributor: &Distributor, path: &str, header: &str, body: Strin
 
 #[tokio::test]
 async fn only_age_and_size_are_passed_over() {
-    let limits = limits("max_line_size: 5B, max_structured_metadata_entries_count: 1, max_label_value_length: 9");
+    let limits = limits(
+        "max_line_size: 5B, max_structured_metadata_entries_count: 1, max_label_value_length: 9, \
+         demote_labels: {over_limit: false}",
+    );
     let documents = [NOW / 4 * 3, NOW].map(|time| json!({"msg": "x", "@timestamp": time}).to_string()).join("\n");
     // (path, body, status with the header, lines stored, reason of one discarded line)
     for (path, body, expect, lines, reason) in [
