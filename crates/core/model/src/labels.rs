@@ -130,13 +130,6 @@ impl Labels {
         self.0.hash
     }
 
-    /// Returns the ring token of `tenant`'s stream with these labels.
-    pub fn ring_token(&self, tenant: &str) -> u32 {
-        let mut bytes: SmallVec<[u8; 64]> = SmallVec::from_slice(tenant.as_bytes());
-        bytes.extend_from_slice(&self.0.hash.to_le_bytes());
-        (xxh3_64(&bytes) >> 32) as u32
-    }
-
     /// Appends a key whose byte order is the order of label sets. Sorting many sets by key is faster, because keys are
     /// contiguous and common prefixes need not be compared repeatedly.
     pub fn sort_key(&self, out: &mut Vec<u8>) {
