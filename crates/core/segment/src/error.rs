@@ -33,6 +33,18 @@ pub struct SegmentError {
     pub location: Location,
 }
 
+impl SegmentError {
+    /// Returns false for an intact part that only a newer release can read.
+    pub fn is_damage(&self) -> bool {
+        match self.fault {
+            Fault::NotASegment | Fault::Checksum | Fault::Malformed(_) | Fault::NotFetched => true,
+            // An index has the version of its entry, and only the entry's is under a checksum.
+            Fault::UnknownVersion(_) => !self.location.section.is_empty(),
+            Fault::UnknownBlock(_) | Fault::UnknownCodec(_) | Fault::UnknownEncoding(_) => false,
+        }
+    }
+}
+
 /// Kind of error in a part of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {

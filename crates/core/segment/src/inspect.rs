@@ -1,5 +1,6 @@
-//! Verifies a whole object, and describes it for people.
+//! Verifies a whole object, reads what is left of a damaged one, and describes it for people.
 
 pub(crate) mod describe;
 mod paths;
 pub(crate) mod verify;
+pub(crate) mod walk;

@@ -19,6 +19,7 @@
 //! - [`Summary`], [`SummaryBuilder`]: the streams and counts of all sections of a window, as an object of its own.
 //! - [`sort_rows`], [`merge()`]: sort and deduplicate rows.
 //! - [`verify()`], [`describe()`]: check a whole object, and describe it for people.
+//! - [`Walk`]: the rows that are left of a damaged object, and those that are lost.
 //!
 //! The modules, each of which uses only those above it:
 //!
@@ -69,6 +70,7 @@ pub use indexes::sketch::ValueSketch;
 pub use indexes::streams::{Grouping, LabelTest, Stream, StreamBlock, StreamMeta, StreamSet, Streams};
 pub use inspect::describe::{ColumnShare, Description, describe};
 pub use inspect::verify::{Verification, verify, verify_checksums};
+pub use inspect::walk::{DamagedRows, Finding, Walk};
 pub use object::adopt::is_worth_adopting;
 pub use object::directory::{CommitInfo, Directory, Located, Receipt};
 pub use object::entry::{Level, SectionEntry, SectionKey};

@@ -26,6 +26,7 @@ mod site;
 mod sizes;
 mod summaries;
 mod usage;
+mod walk;
 pub(crate) mod window_filters;
 
 use std::sync::atomic::Ordering;

@@ -2,7 +2,7 @@
 
 use skald_blob::BlobError;
 use skald_runtime::BlockingError;
-use skald_segment::{Fault, SegmentError, WriteError};
+use skald_segment::{SegmentError, WriteError};
 
 use crate::state::FormatError;
 
@@ -115,9 +115,7 @@ impl CatalogError {
         match self {
             Self::Blob(error) => matches!(error, BlobError::NotFound { .. }),
             Self::Format { source, .. } => !matches!(source, FormatError::Newer { .. }),
-            Self::Segment { source, .. } => {
-                matches!(source.fault, Fault::NotASegment | Fault::Checksum | Fault::Malformed(_) | Fault::NotFetched)
-            }
+            Self::Segment { source, .. } => source.is_damage(),
             _ => false,
         }
     }

@@ -104,6 +104,18 @@ async fn an_unreadable_object_proves_nothing() {
 }
 
 #[tokio::test]
+async fn lines_behind_a_damaged_page_are_found() {
+    let bucket = Bucket::new().await;
+    let mut body = object(&["shop", "shop"]);
+    body[20] ^= 0x55;
+    fs::write(bucket.folder.path().join("objects").join(FLUSHED), body).unwrap();
+    let run = bucket.verify("shop", "{} |= `ann@example.org`").await;
+    for expect in [format!("found        {FLUSHED}: 1 line"), format!("unreadable   {FLUSHED}: ")] {
+        assert!(run.stdout.contains(&expect), "{run:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_tenant_without_lines_passes_only_if_it_has_deleted_some() {
     let bucket = Bucket::new().await;
     let run = bucket.verify("gone", "{}").await;

@@ -40,7 +40,7 @@ impl PageRead {
     ///
     /// # Errors
     /// If they disagree, or either is corrupt.
-    pub fn check_minutes(&self, fetch: impl Fn(&Range<u64>) -> Bytes) -> Result<(), SegmentError> {
+    pub(crate) fn check_minutes(&self, fetch: impl Fn(&Range<u64>) -> Bytes) -> Result<(), SegmentError> {
         let Some(runs) = &self.minutes else { return Ok(()) };
         let mut ranges = [runs.range(), self.timestamps_chunk()?.range()];
         ranges.sort_unstable_by_key(|range| range.start);

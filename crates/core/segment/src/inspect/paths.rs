@@ -41,7 +41,7 @@ impl PageRead {
     ///
     /// # Errors
     /// If they disagree, or any of them is corrupt.
-    pub fn check_paths(&self, fetch: impl Fn(&Range<u64>) -> Bytes) -> Result<(), SegmentError> {
+    pub(crate) fn check_paths(&self, fetch: impl Fn(&Range<u64>) -> Bytes) -> Result<(), SegmentError> {
         let Some(planned) = &self.path_index else { return Ok(()) };
         let optional = self.path_index.iter().chain(&self.extracted).map(PlannedChunk::range);
         let ranges = joined(self.ranges.iter().cloned().chain(optional).collect());

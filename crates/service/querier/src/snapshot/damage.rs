@@ -20,7 +20,7 @@
 use std::sync::Arc;
 
 use skald_model::Timestamp;
-use skald_segment::{Columns, Fault, SectionEntry, SectionIndex, SegmentError, plan_read};
+use skald_segment::{Columns, SectionEntry, SectionIndex, SegmentError, plan_read};
 
 use super::attempt::Attempt;
 use crate::{cpu::Compute, error::Failure};
@@ -62,11 +62,9 @@ async fn read_part(attempt: &Arc<Attempt>, object: &str, entry: SectionEntry, of
 }
 
 fn failure_of(object: &str, error: &SegmentError) -> Failure {
-    match error.fault {
-        // An index has the version of its entry, which has been decoded.
-        Fault::UnknownVersion(_) | Fault::Checksum | Fault::Malformed(_) | Fault::NotASegment | Fault::NotFetched => {
-            Failure::unreadable(object, format!("{} at byte {}", error.fault, error.location.offset))
-        }
-        _ => Failure::internal(format!("object {object} was written by a newer release: {error}")),
+    if error.is_damage() {
+        Failure::unreadable(object, format!("{} at byte {}", error.fault, error.location.offset))
+    } else {
+        Failure::internal(format!("object {object} was written by a newer release: {error}"))
     }
 }

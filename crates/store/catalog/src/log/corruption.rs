@@ -35,17 +35,11 @@ pub enum LogRead {
 
 /// Describes `error` as the cause of a loss. Returns `None` for an intact part that only a newer release can read.
 pub fn corruption_cause(error: &SegmentError) -> Option<String> {
-    match error.fault {
-        Fault::NotASegment => Some("it is cut short or overwritten".to_owned()),
-        Fault::Checksum | Fault::Malformed(_) | Fault::NotFetched => {
-            Some(format!("{} at byte {}", error.fault, error.location.offset))
-        }
-        // An index has the version of its entry, and only the entry's is under a checksum.
-        Fault::UnknownVersion(_) if !error.location.section.is_empty() => {
-            Some(format!("wrong version at byte {}", error.location.offset))
-        }
-        Fault::UnknownVersion(_) | Fault::UnknownBlock(_) | Fault::UnknownCodec(_) | Fault::UnknownEncoding(_) => None,
-    }
+    error.is_damage().then(|| match error.fault {
+        Fault::NotASegment => "it is cut short or overwritten".to_owned(),
+        Fault::UnknownVersion(_) => format!("wrong version at byte {}", error.location.offset),
+        fault => format!("{fault} at byte {}", error.location.offset),
+    })
 }
 
 impl Catalog {

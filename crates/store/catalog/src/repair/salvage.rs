@@ -3,8 +3,8 @@
 use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
-use skald_model::{Rows, Timestamp};
-use skald_segment::{Columns, ObjectWriter, SectionEntry, SectionIndex, SegmentError, WriterOptions, plan_read};
+use skald_model::Rows;
+use skald_segment::{Finding, ObjectWriter, SectionEntry, Walk, WriterOptions};
 
 use crate::{
     error::CatalogError,
@@ -63,35 +63,17 @@ impl Remains {
         section: &SectionEntry,
         mut visit: impl FnMut(&Rows) -> Result<(), CatalogError>,
     ) -> Result<Option<Extent>, CatalogError> {
-        let whole = Extent::of_section(section);
-        let index = self.slice(&section.index).map(|bytes| SectionIndex::decode(section, &bytes));
-        let Some(index) = self.intact(index)? else { return Ok(Some(whole)) };
-        let mut lost = Extent { from: Timestamp::MAX, through: Timestamp::MIN, ..whole };
-        let mut rows_left = section.rows;
-        for page in plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages {
-            let fetched: Option<Vec<Bytes>> = page.ranges.iter().map(|range| self.slice(range)).collect();
-            if let Some(rows) = self.intact(fetched.map(|fetched| page.decode(&fetched)))? {
-                rows_left -= rows.len() as u64;
-                visit(&rows)?;
-            } else {
-                lost.from = lost.from.min(page.span.0);
-                lost.through = lost.through.max(page.span.1);
+        let mut lost = Vec::new();
+        let walk = Walk { object: &self.body, holes: &self.holes, checks_indexes: false };
+        walk.section(section, |finding| {
+            match finding {
+                Finding::Rows(rows) => visit(&rows)?,
+                Finding::DamagedRows(rows) => lost.push(Extent::of_damage(section, &rows)),
+                Finding::NewerRows(source) => return Err(CatalogError::Segment { key: self.key.clone(), source }),
+                Finding::UnreadableIndex { .. } => {}
             }
-        }
-        Ok((rows_left > 0).then_some(Extent { rows: Some(rows_left), ..lost }))
-    }
-
-    fn slice(&self, range: &Range<u64>) -> Option<Bytes> {
-        let has_hole = self.holes.iter().any(|hole| hole.start < range.end && range.start < hole.end);
-        (range.end <= self.body.len() as u64 && !has_hole)
-            .then(|| self.body.slice(range.start as usize..range.end as usize))
-    }
-
-    /// Turns corruption into `None`. A part that a newer release can read is an error, and is never given up.
-    fn intact<T>(&self, part: Option<Result<T, SegmentError>>) -> Result<Option<T>, CatalogError> {
-        match part.transpose().map_err(|source| CatalogError::Segment { key: self.key.clone(), source }) {
-            Err(error) if error.is_unreadable() => Ok(None),
-            part => part,
-        }
+            Ok(())
+        })?;
+        Ok(lost.into_iter().reduce(Extent::widened))
     }
 }

@@ -64,7 +64,7 @@ async fn fold_if_back(context: &mut Context, key: &str) -> Result<Option<FoldSum
         return Ok(None);
     };
     let entries = entries(key, &directory);
-    if context.inspect(key, &entries).await?.is_some() {
+    if context.inspect(key, &entries).await?.is_some_and(|damage| !damage.extents.is_empty()) {
         return Ok(None);
     }
     let groups = readable_parts(context, entries, &Damage::default());

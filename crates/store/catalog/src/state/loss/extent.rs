@@ -6,7 +6,7 @@ use skald_model::{
     TenantId, Timestamp,
     varint::{self, Reader},
 };
-use skald_segment::SectionEntry;
+use skald_segment::{DamagedRows, SectionEntry};
 
 /// A time range of one tenant, or of all.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,6 +29,12 @@ impl Extent {
     pub fn of_section(section: &SectionEntry) -> Self {
         let tenant = Some(section.key.tenant.clone());
         Self { tenant, from: section.tmin, through: section.tmax, rows: Some(section.rows) }
+    }
+
+    /// The extent of some damaged `rows` of `section`.
+    pub fn of_damage(section: &SectionEntry, rows: &DamagedRows) -> Self {
+        let (from, through) = rows.span;
+        Self { from, through, rows: Some(rows.count), ..Self::of_section(section) }
     }
 
     /// Whether a row can lie in both extents.

@@ -1,12 +1,12 @@
 //! Counts the matching lines in the bytes of one object. No I/O; blocks while it decodes.
 
-use std::ops::Range;
+use std::convert::Infallible;
 
 use anyhow::bail;
 use bytes::Bytes;
 use skald_logql::{LogExpr, Matcher, Pipeline};
 use skald_model::{DEMOTED_VALUE, Labels, Rows, TenantId, Timestamp};
-use skald_segment::{Columns, Directory, Located, SectionEntry, SectionIndex, plan_read};
+use skald_segment::{DamagedRows, Directory, Finding, Located, SectionEntry, Walk};
 
 /// The lines to look for.
 #[derive(Clone)]
@@ -48,18 +48,24 @@ impl Search {
         let Located::Directory(directory) = Directory::locate(object, object.len() as u64)? else {
             bail!("its directory lies outside the object");
         };
-        // `locate` has checked that the sections lie within the object, and `decode` that pages lie within their section.
-        let fetch = |range: &Range<u64>| object.slice(range.start as usize..range.end as usize);
+        let walk = Walk { object, holes: &[], checks_indexes: false };
         for section in self.sections(&directory) {
-            let index = SectionIndex::decode(section, &fetch(&section.index))?;
-            for page in plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages {
-                let rows = page.decode(&page.ranges.iter().map(fetch).collect::<Vec<_>>())?;
-                let mut selection = select(&self.log.matchers, &rows);
-                // The rows on which a template reaches a limit stay selected.
-                pipeline.narrow(&rows, &mut selection);
-                scan.lines += rows.len() as u64;
-                scan.matches += selection.len() as u64;
-            }
+            let Ok(()) = walk.section::<Infallible>(section, |finding| {
+                match finding {
+                    Finding::Rows(rows) => {
+                        let mut selection = select(&self.log.matchers, &rows);
+                        // The rows on which a template reaches a limit stay selected.
+                        pipeline.narrow(&rows, &mut selection);
+                        scan.lines += rows.len() as u64;
+                        scan.matches += selection.len() as u64;
+                    }
+                    Finding::DamagedRows(DamagedRows { error, .. }) | Finding::NewerRows(error) => {
+                        scan.fault.get_or_insert_with(|| error.to_string());
+                    }
+                    Finding::UnreadableIndex { .. } => {}
+                }
+                Ok(())
+            });
         }
         Ok(())
     }
