@@ -73,15 +73,15 @@ pub(crate) async fn run(options: Options) -> Result<()> {
         println!("  {}: {}", options.url, shorten(&left.to_string(), options.show));
         println!("  {}: {}", options.against, shorten(&right.to_string(), options.show));
     }
-    summary("section", "requests", &counts);
+    summary(&counts);
     Ok(())
 }
 
-/// Prints the number of requests and of agreeing responses, per group and in total.
-pub(crate) fn summary(groups: &str, total: &str, counts: &BTreeMap<&str, (usize, usize)>) {
-    println!("\n{groups:<40} {total:>8} {:>8}", "agree");
-    for (group, (total, agreed)) in counts {
-        println!("{group:<40} {total:>8} {agreed:>8}");
+/// Prints the number of requests and of agreeing responses, per section and in total.
+fn summary(counts: &BTreeMap<&str, (usize, usize)>) {
+    println!("\n{:<40} {:>8} {:>8}", "section", "requests", "agree");
+    for (section, (total, agreed)) in counts {
+        println!("{section:<40} {total:>8} {agreed:>8}");
     }
     let (total, agreed) = counts.values().fold((0, 0), |sum, (total, agreed)| (sum.0 + total, sum.1 + agreed));
     println!("{:<40} {total:>8} {agreed:>8}", "all");

@@ -5,7 +5,6 @@
 //! - `mix`, `dashboards`, `recent`, `pods` and `logs` measure Skald, Loki and VictoriaLogs side by side.
 //! - `live` starts clusters of several builds, and measures them under pushes, a dashboard and rules at once.
 //! - `compare` shows where the responses of two servers differ.
-//! - `cases` shows where a server deviates from the LogQL worked cases.
 //! - `storage` starts its own server and measures the storage engine against its targets.
 //! - `cold` measures queries over lines that lie only in a bucket with a delay.
 //! - `large-tenant` measures listings and counts over the sections of 1 TB a day, without and with summaries.
@@ -14,7 +13,6 @@
 //!
 //! These are not tests. Figures depend on the machine, so quote ratios from one run, with the command used.
 
-mod cases;
 mod cold;
 mod compare;
 mod grow;
@@ -43,8 +41,6 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Run the worked cases of LogQL against a server and show the differences.
-    Cases(cases::Options),
     /// Start an object store with a delay and a server, and measure queries with empty caches.
     Cold(cold::Options),
     /// Push generated logs and report their cost.
@@ -78,7 +74,6 @@ async fn main() -> ExitCode {
     // Fails only if a provider is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let outcome = match Arguments::parse().command {
-        Command::Cases(options) => cases::run(options).await,
         Command::Cold(options) => cold::run(options).await,
         Command::Compare(options) => compare::run(options).await,
         Command::Grow(options) => grow::run(options).await,

@@ -1,6 +1,6 @@
 //! Reads the LogQL worked cases: human-readable files of rows, a query and the expected result.
 //!
-//! `skald-logql-engine` runs them in its tests, and `skald-bench cases` runs them against a server. A case is a paragraph: `==
+//! `skald-logql-engine` runs them in its tests. A case is a paragraph: `==
 //! title`, then `row {stream} [{metadata}] 1s | line` for each row, then one command, then the result lines or `error
 //! text`. A case without rows reuses those of the previous case. In a line, `␤` is a newline and `␛` an escape
 //! character. `∅` is an empty result line. Lines that begin with `#` are comments.
