@@ -11,7 +11,7 @@
 //! - `merge`: merges folded sections into fewer, larger ones.
 //! - `reformat`: rewrites sections of another segment format, on request.
 //! - `summarise`: keeps the summaries of large windows up to date.
-//! - `transpose`: keeps the window filters of large days up to date.
+//! - `window_filters`: keeps the window filters of large days up to date.
 //! - `gc`: deletes unreferenced objects.
 //! - `tidy`: archives settled delete requests, and retires ended logs.
 //! - `usage`: merges the usage of past days, and applies retention to it.
@@ -36,8 +36,8 @@ mod review;
 mod seal;
 mod summarise;
 mod tidy;
-mod transpose;
 mod usage;
+mod window_filters;
 
 pub(crate) use self::{
     context::Context,
@@ -55,8 +55,8 @@ pub(crate) use self::{
     seal::SealJob,
     summarise::SummariseJob,
     tidy::TidyJob,
-    transpose::TransposeJob,
     usage::UsageJob,
+    window_filters::WindowFiltersJob,
 };
 #[cfg(test)]
 pub(crate) use summarise::{Output, update_summary};

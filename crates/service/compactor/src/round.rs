@@ -15,7 +15,7 @@ pub(crate) enum Job {
     Review,
     Merge,
     Summarise,
-    Transpose,
+    WindowFilters,
 }
 
 /// A task that runs some of the jobs, one at a time. No queue waits for the jobs of another.
@@ -34,7 +34,9 @@ impl JobQueue {
     pub(crate) fn jobs(self) -> &'static [Job] {
         match self {
             Self::Fold => &[Job::Heal, Job::Fold, Job::Review],
-            Self::Merge => &[Job::Heal, Job::Cut, Job::Expire, Job::Delete, Job::Merge, Job::Summarise, Job::Transpose],
+            Self::Merge => {
+                &[Job::Heal, Job::Cut, Job::Expire, Job::Delete, Job::Merge, Job::Summarise, Job::WindowFilters]
+            }
             Self::Collect => &[],
         }
     }

@@ -12,7 +12,7 @@ use crate::{
     error::CompactError,
     jobs::{
         Context, CutJob, DeleteJob, ExpireJob, FixJob, FoldJob, GcJob, HealJob, MergeJob, ReviewJob, SealJob,
-        SummariseJob, TidyJob, TransposeJob, UsageJob, doubt,
+        SummariseJob, TidyJob, UsageJob, WindowFiltersJob, doubt,
     },
     notify::{Announcer, Notifier},
     observation::{Findings, Observation},
@@ -64,7 +64,7 @@ pub(crate) struct Worker {
     review: ReviewJob,
     merge: MergeJob,
     summarise: SummariseJob,
-    transpose: TransposeJob,
+    window_filters: WindowFiltersJob,
     gc: GcJob,
     tidy: TidyJob,
     usage: UsageJob,
@@ -90,7 +90,7 @@ impl Worker {
             review: ReviewJob::default(),
             merge: MergeJob::default(),
             summarise: SummariseJob::new(),
-            transpose: TransposeJob::new(),
+            window_filters: WindowFiltersJob::new(),
             gc: GcJob::new(config),
             tidy: TidyJob::new(config),
             usage: UsageJob::new(),
@@ -330,7 +330,7 @@ impl Worker {
                 Job::Review => self.review.run(context, &self.notifier.neighbours).await,
                 Job::Merge => self.merge.run(context, forced).await,
                 Job::Summarise => Box::pin(self.summarise.run(context, forced)).await,
-                Job::Transpose => Box::pin(self.transpose.run(context, forced)).await,
+                Job::WindowFilters => Box::pin(self.window_filters.run(context, forced)).await,
             };
             match outcome {
                 Ok(None) => {}

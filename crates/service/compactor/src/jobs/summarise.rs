@@ -31,7 +31,7 @@ use skald_segment::{SectionKey, SectionSpan, is_worth_summarising};
 #[cfg(test)]
 pub(crate) use build::{Output, update as update_summary};
 
-use super::{context::Context, transpose};
+use super::{context::Context, window_filters};
 use crate::{error::CompactError, schedule::Schedule, summary::FoldSummary};
 
 /// Time after which a round leaves the remaining windows to the next, so that merges get their turn.
@@ -174,7 +174,7 @@ async fn delete_others(
     let (listed, ()) = try_join(catalog.list_all(keys::SUMMARIES_PREFIX), delete(catalog, &obsolete)).await?;
     let mut strays: Vec<String> = listed.into_iter().map(|meta| meta.key).collect();
     strays.retain(|object| !wanted.contains(object) && obsolete.binary_search(object).is_err());
-    if transpose::is_enabled(context) {
+    if window_filters::is_enabled(context) {
         strays.retain(|object| !object.starts_with(keys::FILTERS_PREFIX));
     }
     Ok(delete(catalog, &strays).await?)

@@ -1,7 +1,17 @@
-//! Writes the parts of one unit, in memory that does not grow with its size.
+//! Writes the window filters of some sections, in memory that does not grow with their size.
 //!
-//! The tables are read section by section, and written stripe by stripe. In between, the runs of a large unit wait in the
-//! bucket, so that compactors need no disk for them.
+//! Each section stores the text filters of its own pages, so a search for one key would need a request for each section.
+//! Window filters store the same filters ordered by key, so that one request serves all sections.
+//!
+//! - An *area* is the range of a section's object that has its text filters. The areas are the input.
+//! - A *unit* is the output: the filters of all these sections, reordered. A day has a few units.
+//! - A *stripe* is the range of a unit that has the filters of all pages for one share of the keys. A lookup reads one
+//!   stripe for each key.
+//! - A *part* is one of the objects in which a unit is stored. It has consecutive stripes.
+//! - A *run* is the reordered filters of as many sections as fit into memory. It has a piece of every stripe.
+//!
+//! Areas are read section by section, but parts are written stripe by stripe, so each part is joined from one range of
+//! every run. Meanwhile the runs of a large unit wait in the bucket, so that compactors need no disk for them.
 
 use std::{
     collections::BTreeMap,

@@ -7,9 +7,9 @@
 //!
 //! A window filter, from this job to a search. `docs/decisions/window-filters.md` has the design.
 //!
-//! 1. [`crate::jobs::transpose::plan`]: `next_unit()` chooses the sections of a day whose text filters are transposed
-//!    together.
-//! 2. [`crate::jobs::transpose::build`]: `write_unit()` writes them as a unit of the day's window filters.
+//! 1. [`crate::jobs::window_filters::plan`]: `next_unit()` chooses the sections of a day whose text filters are
+//!    transposed together.
+//! 2. [`crate::jobs::window_filters::build`]: `write_unit()` writes them as a unit of the day's window filters.
 //! 3. `crates/service/querier/src/snapshot/open/window_filters.rs`: `rule_out()` drops the sections without a passing
 //!    page, before any index is read.
 //! 4. `crates/core/segment/src/indexes/filter/window/lookup.rs`: `evaluate()` tests all pages of a unit.
@@ -64,7 +64,7 @@ struct LargeDay<'a> {
 }
 
 /// Writes and deletes window filters.
-pub(crate) struct TransposeJob {
+pub(crate) struct WindowFiltersJob {
     /// The folders that may exist. Those that this process has dealt with have the digest of their sections.
     known: BTreeMap<String, Option<u64>>,
     /// The last generation for which nothing was left to do.
@@ -77,7 +77,7 @@ pub(crate) struct TransposeJob {
     review: Schedule,
 }
 
-impl TransposeJob {
+impl WindowFiltersJob {
     pub(crate) fn new() -> Self {
         Self {
             known: BTreeMap::new(),
