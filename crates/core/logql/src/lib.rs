@@ -15,7 +15,6 @@
 //!    it destroys lines. [`PlainSearch`] turns plain words into a query with a `search` stage.
 //!    [`inner`] replaces inner queries with their values. [`nameable()`] lets a query test any label or field.
 //!    `metadata` turns matchers on structured metadata into filters.
-//!    [`rollout`] knows the queries that earlier releases must not run.
 //! 6. `analysis`: facts about a query that storage can prune with, such as [`LineConditions`].
 //! 7. [`Pipeline`]: runs the stages over a batch of rows.
 //!
@@ -60,7 +59,6 @@ mod plain_texts;
 mod regex_size;
 #[doc(hidden)]
 pub mod required;
-pub mod rollout;
 #[doc(hidden)]
 pub mod row;
 #[doc(hidden)]

@@ -12,7 +12,7 @@
 //! - [`LostLog`]: rows lost with a disk. [`MissingLog`]: rows that forgotten members may have taken with them.
 //! - [`Callee`], [`Sender`], [`Rival`]: the detection of misdirected requests.
 //! - [`Rings::restore`], [`Rings::silence_ms`]: cold starts and isolation.
-//! - [`PROTOCOL`], [`Rings::check_protocols`], [`Rings::supports_archives`]: rolling upgrades.
+//! - [`PROTOCOL`], [`Rings::check_protocols`]: rolling upgrades.
 //!
 //! Invariants: nothing here reads a clock, draws a random number or does I/O. A record is never larger than
 //! [`RECORD_BYTES_MAX`], and [`decode`] never panics. The transport and heartbeats belong to `gossip`.

@@ -1,27 +1,18 @@
 //! Versions of the protocol between processes, which members announce in their records.
 
-use crate::{COMPACTOR_RING, DISTRIBUTOR_RING, INDEX_GATEWAY_RING, INGESTER_RING, Record, RingConfig, Rings, State};
+use crate::{INDEX_GATEWAY_RING, INGESTER_RING, Record, RingConfig, Rings, State};
 
-/// The version of this release. Skald 0.6.1 announces 1, and stored records of earlier releases may have 0.
+/// The version of this release.
 pub const PROTOCOL: u32 = 3;
 
-/// The first version that reads archives of delete requests, and knows retired logs.
-const ARCHIVES_FROM: u32 = 2;
-
-/// The first version whose ingesters allow for streams that move, and whose distributors derive standbys from the owner.
-const FEW_SETS_FROM: u32 = 3;
-
-/// The oldest version beside which this release can run.
-const PEERS_FROM: u32 = 2;
-
-/// These releases announce a protocol that is new enough, but their ingesters find too few lines for a search.
-const REFUSED_RELEASES: &str = "1.0.";
+/// The oldest version beside which this release can run. Skald 1.3.0 is the first to announce it.
+const PEERS_FROM: u32 = 3;
 
 /// A running member beside which this release cannot run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "refuses to join: the {ring} {id} runs Skald {version}, and a rolling upgrade must come from 1.1.0 or later. Upgrade \
-     all processes to 1.1.0 first, or stop them all before you start this version"
+    "refuses to join: the {ring} {id} runs Skald {version}, and a rolling upgrade must come from 1.3.0 or later. Upgrade \
+     all processes to 1.3.0 first, or stop them all before you start this version"
 )]
 pub struct OldMember {
     ring: String,
@@ -45,38 +36,25 @@ impl Rings {
         };
         for ring in self.names() {
             let mut running = self.records(ring).filter(|record| is_running(record)).map(|record| &record.instance);
-            if let Some(old) = running.find(|it| it.protocol < PEERS_FROM || it.version.starts_with(REFUSED_RELEASES)) {
+            if let Some(old) = running.find(|it| it.protocol < PEERS_FROM) {
                 return Err(OldMember { ring: ring.to_owned(), id: old.id.clone(), version: old.version.clone() });
             }
         }
         Ok(())
     }
 
-    /// Whether the standbys in `ring` are derived from the owner. Beside an older distributor, a stream would have two sets
-    /// of standbys for the whole rollout. An older ingester would count the streams of both against their limit.
-    pub(crate) fn supports_few_replica_sets(&self, ring: &str, now_ms: u64, config: &RingConfig) -> bool {
-        let is_old = |record: &Record| record.instance.state != State::Left && record.instance.protocol < FEW_SETS_FROM;
-        let is_running =
-            |record: &Record| now_ms.saturating_sub(record.seen_ms) <= config.heartbeat_timeout.as_millis() as u64;
-        !self.records(ring).any(is_old) && !self.records(DISTRIBUTOR_RING).any(|it| is_old(it) && is_running(it))
-    }
-
     /// Whether compactors may delete the delete records and SEALs that archives replace. A copy of the rings without a
     /// gateway or an ingester proves nothing, since its process may be cut off from the others.
     pub fn supports_archives(&self) -> bool {
         let has_member = |ring| self.records(ring).any(|record| record.instance.state != State::Left);
-        let is_complete = !self.awaits_restore() && has_member(INGESTER_RING) && has_member(INDEX_GATEWAY_RING);
-        // A silent member counts, because it may return as it was.
-        let mut records = [INGESTER_RING, INDEX_GATEWAY_RING, COMPACTOR_RING].into_iter().flat_map(|r| self.records(r));
-        is_complete
-            && records.all(|record| record.instance.state == State::Left || record.instance.protocol >= ARCHIVES_FROM)
+        !self.awaits_restore() && has_member(INGESTER_RING) && has_member(INDEX_GATEWAY_RING)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Instance;
+    use crate::{DISTRIBUTOR_RING, Instance};
 
     #[test]
     fn only_another_running_member_of_an_old_protocol_is_refused() {
@@ -85,7 +63,8 @@ mod tests {
         for case @ (ring, id, state, protocol, silence_ms, is_refused) in [
             (INGESTER_RING, "other", State::Active, 1, timeout_ms, true),
             (DISTRIBUTOR_RING, "other", State::Pending, 0, 0, true),
-            (INGESTER_RING, "other", State::Active, 2, 0, false),
+            (INGESTER_RING, "other", State::Active, 2, 0, true),
+            (INGESTER_RING, "other", State::Active, 3, 0, false),
             (INGESTER_RING, "other", State::Active, PROTOCOL + 1, 0, false),
             (INGESTER_RING, "other", State::Active, 1, timeout_ms + 1, false),
             (INGESTER_RING, "other", State::Leaving, 1, 0, false),
@@ -107,25 +86,19 @@ mod tests {
     }
 
     #[test]
-    fn archives_need_a_complete_ring_without_earlier_releases() {
-        // the versions of an ingester, a gateway and a compactor | whether the stored records are awaited
-        for (protocols, awaits_restore, expect) in [
-            ([Some(2), Some(2), Some(2)], false, true),
-            ([Some(2), Some(2), Some(2)], true, false),
-            ([Some(1), Some(2), Some(2)], false, false),
-            ([Some(2), Some(1), Some(2)], false, false),
-            ([Some(2), Some(2), Some(1)], false, false),
-            ([None, Some(2), Some(2)], false, false),
-            ([Some(2), None, Some(2)], false, false),
+    fn archives_need_a_complete_ring() {
+        for (members, awaits_restore, expect) in [
+            (&[INGESTER_RING, INDEX_GATEWAY_RING][..], false, true),
+            (&[INGESTER_RING, INDEX_GATEWAY_RING], true, false),
+            (&[INGESTER_RING], false, false),
+            (&[INDEX_GATEWAY_RING], false, false),
         ] {
             let mut rings = Rings::new();
             rings.set_awaits_restore(awaits_restore);
-            for (ring, protocol) in [INGESTER_RING, INDEX_GATEWAY_RING, COMPACTOR_RING].into_iter().zip(protocols) {
-                let Some(protocol) = protocol else { continue };
-                let instance = Instance { state: State::Active, protocol, ..Instance::new(ring, "a", "a:1") };
-                rings.update(ring, instance, 1).unwrap();
+            for &ring in members {
+                rings.update(ring, Instance { state: State::Active, ..Instance::new(ring, "a", "a:1") }, 1).unwrap();
             }
-            assert_eq!(rings.supports_archives(), expect, "{protocols:?} {awaits_restore}");
+            assert_eq!(rings.supports_archives(), expect, "{members:?} {awaits_restore}");
         }
     }
 }

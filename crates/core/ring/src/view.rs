@@ -68,8 +68,6 @@ pub struct RingView {
     /// Forgotten members with a log that may still be alive.
     forgotten: Vec<Member>,
     flush_up_to_ms: u64,
-    /// [`Rings::supports_few_replica_sets`].
-    pub(crate) has_few_sets: bool,
     /// For each zone, the positions of its members by rank. Only writes need them.
     pub(crate) columns: OnceLock<Vec<Vec<usize>>>,
 }
@@ -114,8 +112,7 @@ impl RingView {
             })
             .collect();
         let flush_up_to_ms = mark_losses(&mut members, &mut forgotten, timeout_ms);
-        let has_few_sets = state.supports_few_replica_sets(ring, now_ms, config);
-        Self { members, config: *config, leaving, forgotten, flush_up_to_ms, has_few_sets, columns: OnceLock::new() }
+        Self { members, config: *config, leaving, forgotten, flush_up_to_ms, columns: OnceLock::new() }
     }
 
     /// All registered members in the order of their ids.

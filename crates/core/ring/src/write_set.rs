@@ -94,7 +94,7 @@ impl RingView {
     /// other members replace them.
     pub fn placement_version(&self) -> Option<u64> {
         let missing = self.in_placement().filter(|member| !member.takes_writes()).count();
-        let version = self.in_placement().fold(self.has_few_sets.into(), |version, member| score(member.seed, version));
+        let version = self.in_placement().fold(1, |version, member| score(member.seed, version));
         (missing <= self.config.tolerated_failures()).then_some(version)
     }
 
@@ -114,7 +114,7 @@ impl RingView {
             best.offer(score(member.seed, key), member, self.config.zone_awareness);
         }
         let mut set: Members<'_> = best.members().collect();
-        let Some((owner, standbys)) = set.split_first_mut().filter(|_| self.has_few_sets) else { return set };
+        let Some((owner, standbys)) = set.split_first_mut() else { return set };
         let own = self.column_of(owner);
         let rank = own.iter().position(|&at| std::ptr::eq(&self.members[at], *owner)).unwrap_or_default();
         for (place, standby) in (1..).zip(&mut *standbys) {

@@ -1047,7 +1047,7 @@ pub struct QueryRowsPart {
     #[prost(message, repeated, tag = "10")]
     pub sections: ::prost::alloc::vec::Vec<MemorySection>,
     /// First message only: whether a stream of the rows may have a demoted label or a shard label, so that a retry may be
-    /// stored under other labels. Always present, or queriers of 1.0.0 check the rows themselves.
+    /// stored under other labels.
     #[prost(bool, optional, tag = "30")]
     pub has_altered_streams: ::core::option::Option<bool>,
     /// First message only.
@@ -3454,7 +3454,7 @@ pub struct SurveyTask {
     /// Read limit in bytes of stored lines, above which the querier samples. Lines in columns count as a fraction.
     #[prost(uint64, tag = "4")]
     pub bytes_max: u64,
-    /// If not 0, only so many millionths of the lines are read, in pages from the whole range. Release 1.1.0 ignores it.
+    /// If not 0, only so many millionths of the lines are read, in pages from the whole range.
     #[prost(uint32, tag = "9")]
     pub sample_ppm: u32,
     #[prost(oneof = "survey_task::Question", tags = "5, 6, 7, 8")]
@@ -3496,7 +3496,7 @@ pub struct ValuesRequest {
     /// If not empty, only these are counted, and exactly.
     #[prost(message, repeated, tag = "1")]
     pub only: ::prost::alloc::vec::Vec<FieldValue>,
-    /// True if fields keep their characters beyond ASCII. Frontends of release 1.1.0 know only their labels.
+    /// Always true. Without it, queriers of 1.3.0 name fields by their labels.
     #[prost(bool, tag = "103")]
     pub own_names: bool,
     /// Also asks for the templates of values, and for the buckets of numbers.
@@ -3566,7 +3566,7 @@ pub struct ExampleLine {
     pub level: ::prost::alloc::string::String,
     #[prost(fixed64, tag = "3")]
     pub priority: u64,
-    /// The lines that were seen with this skeleton, and the lines that those stand for. Release 1.0.0 sends 0 for both.
+    /// The lines that were seen with this skeleton, and the lines that those stand for.
     #[prost(uint32, tag = "4")]
     pub count: u32,
     #[prost(uint64, tag = "5")]
@@ -3591,7 +3591,7 @@ pub struct ValueCounts {
     pub seen_values: u64,
     #[prost(message, repeated, tag = "4")]
     pub fields: ::prost::alloc::vec::Vec<FieldCounts>,
-    /// Confirms `derives`.
+    /// Confirms `derives`. Frontends of 1.3.0 require it.
     #[prost(bool, tag = "5")]
     pub has_derived: bool,
 }
@@ -3898,10 +3898,10 @@ pub struct TaskOutcome {
     /// Number of tasks that the scheduler's queriers run at once. Set by the scheduler.
     #[prost(uint32, tag = "70")]
     pub slots: u32,
-    /// Confirms the field of this name in the request, which the queriers and schedulers of 1.1.0 drop.
+    /// Confirms the field of this name in the request. Frontends of 1.3.0 require it.
     #[prost(bool, tag = "90")]
     pub no_optimizations: bool,
-    /// As in the basis, which not every outcome has. It is 0 from the queriers and schedulers of 1.1.0.
+    /// As in the basis, which not every outcome has.
     #[prost(uint32, tag = "103")]
     pub semantics_version: u32,
     /// All omissions of the tenant, also at times that the task has not read. An export announces them with its first page.
@@ -3970,7 +3970,7 @@ pub struct ShardsOutcome {
     /// For a divisible metric task: its pages span so much time that each of its splits would read them again.
     #[prost(bool, tag = "3")]
     pub long_pages: bool,
-    /// The mean time that such pages span, even if there are too few shards for `long_pages`. Queriers of 1.2 leave it 0.
+    /// The mean time that such pages span, even if there are too few shards for `long_pages`.
     #[prost(int64, tag = "4")]
     pub page_span_ns: i64,
 }
@@ -3981,7 +3981,7 @@ pub struct TaskError {
     pub status: u32,
     #[prost(string, tag = "2")]
     pub message: ::prost::alloc::string::String,
-    /// The name of a skald_model::ErrorCode. Empty from the queriers and schedulers of 1.1.0.
+    /// The name of a skald_model::ErrorCode.
     #[prost(string, tag = "3")]
     pub code: ::prost::alloc::string::String,
 }
@@ -4090,7 +4090,7 @@ pub struct Stamp {
     #[prost(bool, tag = "86")]
     pub is_sum: bool,
     /// Whether it includes the ingesters' last arrivals. A stamp of neither kind describes only sections.
-    /// A scheduler of 1.1.0 drops this field, and the kind is then unknown.
+    /// A stamp that is no sum and lacks this field is ignored.
     #[prost(bool, optional, tag = "87")]
     pub has_arrivals: ::core::option::Option<bool>,
 }

@@ -1,7 +1,7 @@
 //! Compression of the rows in the answers of ingesters.
 //!
 //! The gRPC client asks for it and undoes it, so its callers and their memory limits see only plain rows. An ingester
-//! compresses on the worker that has encoded the rows. Calls within a process and those of 1.1.0 do not ask.
+//! compresses on the worker that has encoded the rows. Calls within a process do not ask.
 
 use bytes::Bytes;
 use skald_replica::compression;

@@ -213,7 +213,7 @@ pub struct SurveyTask {
     pub range: TimeRange,
     /// Read limit in bytes of stored lines, above which the querier samples. Lines in columns count as a fraction.
     pub bytes_max: u64,
-    /// The part of the lines that is read at most. The queriers of release 1.1.0 ignore it.
+    /// The part of the lines that is read at most.
     pub sample: Option<SampleRatio>,
     /// Kind of summary.
     pub kind: SurveyKind,
@@ -259,8 +259,6 @@ pub enum SurveyKind {
     Values {
         /// If not empty, only these fields and values are counted, and exactly.
         only: Vec<(String, String)>,
-        /// True if fields keep their characters beyond ASCII. Frontends of release 1.1.0 know only their labels.
-        own_names: bool,
         /// Whether to count the templates of values and the buckets of numbers too.
         derives: bool,
     },
@@ -370,7 +368,7 @@ mod tests {
                 Question::Fields(pb::FieldsRequest { name: None, limit: 4, all: true, own_names: true }),
             ),
             (
-                SurveyKind::Values { only: vec![("f".into(), "v".into())], own_names: true, derives: true },
+                SurveyKind::Values { only: vec![("f".into(), "v".into())], derives: true },
                 Question::Values(pb::ValuesRequest {
                     only: vec![pb::FieldValue { field: "f".into(), value: "v".into() }],
                     own_names: true,

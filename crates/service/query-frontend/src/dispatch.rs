@@ -9,7 +9,6 @@
 mod dispatcher;
 mod join;
 mod listing;
-pub(crate) mod old_queriers;
 mod output;
 mod schedulers;
 mod shards;

@@ -53,7 +53,6 @@ impl Links {
         now_ms: i64,
     ) -> String {
         let place = links_to_lines(rule).then(|| notification.annotations.remove(LINK_ANNOTATION)).flatten();
-        // An alert that a ruler of 1.1.0 has evaluated has no place.
         match place.as_deref().and_then(decode) {
             Some([query, from, to]) => self.between(tenant, &query, &from, Some(&to)),
             None => self.of(tenant, &rule.expr, notification.starts_at / MILLISECOND_NS, now_ms),

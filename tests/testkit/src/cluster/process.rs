@@ -65,11 +65,6 @@ impl Process {
         (self.arguments, self.access) = (arguments, access);
     }
 
-    /// The program of the next start.
-    pub fn program(&self) -> &Path {
-        &self.program
-    }
-
     /// Sets the program for the next start.
     pub fn set_program(&mut self, program: PathBuf) {
         self.program = program;

@@ -61,12 +61,12 @@ impl Search {
             return Err(ParseError::general(format!("a search can have at most {WORDS_MAX} words")));
         }
         let term = group(&mut lexer.tokens.into_iter().peekable());
-        Ok(Self { text: text.to_owned(), term, has_name_beyond_ascii: lexer.has_name_beyond_ascii })
+        Ok(Self { text: text.to_owned(), term })
     }
 }
 
 /// Replaces each comparison of levels in a search by the list of the spellings that it stands for: `level:>=critical` by
-/// `level:(critical OR crit OR …)`. Release 1.2.0 takes the comparison for a word, so other processes get only the list.
+/// `level:(critical OR crit OR …)`. Other processes get only the list.
 pub(crate) fn expand_levels(text: &str) -> Cow<'_, str> {
     if text.len() > TEXT_BYTES_MAX || !text.contains(['<', '>']) {
         return text.into();
@@ -149,7 +149,6 @@ struct Lexer<'a> {
     /// The open groups, each with the field that its terms test, as in `status:(500 OR 502)`.
     groups: Vec<Option<&'a str>>,
     tokens: Vec<Token>,
-    has_name_beyond_ascii: bool,
     /// Each comparison of levels: the length of the text after it, its own length, and its list.
     level_lists: Vec<(usize, usize, String)>,
 }
@@ -157,8 +156,7 @@ struct Lexer<'a> {
 impl<'a> Lexer<'a> {
     fn run(text: &'a str, has_groups: bool) -> Self {
         let (groups, tokens, level_lists) = Default::default();
-        let mut lexer =
-            Self { rest: text.trim_start(), has_groups, groups, tokens, has_name_beyond_ascii: false, level_lists };
+        let mut lexer = Self { rest: text.trim_start(), has_groups, groups, tokens, level_lists };
         while !lexer.rest.is_empty() && lexer.tokens.len() <= TOKENS_MAX {
             let token = lexer.token();
             lexer.tokens.push(token);
@@ -181,11 +179,11 @@ impl<'a> Lexer<'a> {
             return Token::Close;
         }
         let (own_field, value) = split_field(self.rest);
-        if let Some(name) = own_field.filter(|name| !name.is_ascii()) {
-            self.has_name_beyond_ascii = true;
-            if let Some(term) = self.word_in_parentheses(name, value) {
-                return Token::Term(term);
-            }
+        if let Some(name) = own_field
+            && !name.is_ascii()
+            && let Some(term) = self.word_in_parentheses(name, value)
+        {
+            return Token::Term(term);
         }
         let field = own_field.or(self.groups.last().copied().flatten());
         if let Some(after) = value.strip_prefix('(').filter(|after| self.has_groups && !after.starts_with(')')) {

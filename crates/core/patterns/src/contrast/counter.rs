@@ -58,22 +58,14 @@ impl ValueCounter {
         }
     }
 
-    /// Sets the names of the fields in lines. They are their own by default.
-    #[must_use]
-    pub fn named(mut self, naming: Naming) -> Self {
-        self.shapes.naming = naming;
-        self
-    }
-
     /// Counts lines that have passed the stages of the query.
     pub fn add_entries(&mut self, entries: &LogEntries) {
         let weight = self.weight;
-        let may_repeat = self.has_own_labels && self.shapes.naming == Naming::Own;
         self.counts.lines += entries.len() as u64 * weight;
         for entry in entries.iter() {
             self.line += 1;
             // Those fields count under their own names. Only one side of a contrast may have the parser that labels them.
-            let repeated = if may_repeat { labels_beyond_ascii(entry.line()) } else { BTreeSet::new() };
+            let repeated = if self.has_own_labels { labels_beyond_ascii(entry.line()) } else { BTreeSet::new() };
             // A parsed label hides any other of its name.
             for (name, value) in
                 entry.parsed().filter(|(name, _)| self.has_own_labels && !repeated.contains(stem(name)))

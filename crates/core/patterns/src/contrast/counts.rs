@@ -118,8 +118,6 @@ pub struct ValueCounts {
     pub seen_values: u64,
     /// Whether to count the [derived](Derived) values too.
     pub derives: bool,
-    /// True if the derived values of some lines are missing, because their querier is too old.
-    pub lacks_derived: bool,
     fields: HashMap<Box<str>, FieldCounts, RandomState>,
     /// The line of the last further element of an array, and the hashes of its further elements with their names.
     elements: (u64, HashSet<u64, RandomState>),
@@ -254,7 +252,6 @@ impl ValueCounts {
         self.lines += other.lines;
         self.unlisted_max += other.unlisted_max;
         self.seen_values += other.seen_values;
-        self.lacks_derived |= other.lacks_derived;
         self.measure();
         self.shrink_to(BYTES_MAX);
     }

@@ -10,7 +10,7 @@ use skald_model::{Excerpt, FieldReader, LineShape, MetadataUse, QueryProfile, Sh
 
 use crate::LEVEL_LABELS;
 
-/// Stands for a value. It has so many digits that every word with it is a gap, also for release 1.0.0.
+/// Stands for a value. It has so many digits that every word with it is a gap.
 const GAP: &[u8] = b"0000";
 
 /// A reader whose groups are the skeletons of a page.

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{active, member, names, view, zoned};
-use crate::{DISTRIBUTOR_RING, Instance, RingConfig, RingView, Rings, State};
+use super::{active, names, view, zoned};
+use crate::{Instance, RingView, Rings};
 
 const KEYS: u32 = 12_000;
 
@@ -47,25 +47,6 @@ fn a_ring_has_few_sets_and_the_members_of_a_zone_have_equal_shares() {
             let (least, most) = (counts.values().min().unwrap(), counts.values().max().unwrap());
             assert!(most * 100 <= least * 120, "{sizes:?}: {counts:?}");
         }
-    }
-}
-
-#[test]
-fn standbys_change_only_when_no_older_process_runs_and_owners_never() {
-    let new = active(&zoned(12));
-    let with_old = |ring, seen_ms| {
-        let mut rings = new.clone();
-        let old = Instance { protocol: 2, registered_ms: 0, state: State::Pending, ..member("old", "a") };
-        rings.update(ring, old, seen_ms).unwrap();
-        let config = RingConfig { zone_awareness: true, ..RingConfig::default() };
-        RingView::new(&rings, "r", 61_000, &config)
-    };
-    let new = view(&new, 3, true);
-    for (ring, seen_ms, is_new) in [("r", 1, false), (DISTRIBUTOR_RING, 1000, false), (DISTRIBUTOR_RING, 1, true)] {
-        let mixed = with_old(ring, seen_ms);
-        assert_eq!(sets(&mixed).len(), if is_new { 4 } else { 64 }, "{ring} {seen_ms}");
-        assert_eq!(mixed.placement_version() == new.placement_version(), is_new);
-        assert!((0..KEYS).all(|key| ids(&mixed, key)[0] == ids(&new, key)[0]));
     }
 }
 

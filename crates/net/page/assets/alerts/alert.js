@@ -218,8 +218,6 @@ function tester() {
 /** Returns the results of a test message, and throws them unless all receivers have accepted it. */
 async function sendTest() {
   const body = await (await change('POST', ['alerts', 'test'])).text();
-  // A ruler of 1.2.0 does not wait.
-  if (!body) return 'Queued as the alert SkaldTestMessage. If it does not arrive, the server’s log says why.';
   /** @type {import('./rules.js').Delivery[]} */
   const deliveries = JSON.parse(body).deliveries;
   const text = deliveries.map(({ receiver, result }) => `${receiver}: ${result}`).join('; ');

@@ -70,8 +70,6 @@ export function saveForm(query, range) {
   const { label, input } = checkbox(`Keep the time range: ${describe(range)}`, range.to !== 'now');
   const save = async (/** @type {string} */ name) => {
     await change('POST', ['searches', name], query, input.checked ? kept : {});
-    if (input.checked && !(await load()).find((search) => search.name === name)?.range)
-      throw new Error('Saved without its time range, which the ruler is too old to keep.');
   };
   const names = async () => (await load()).map(({ name }) => name);
   return namingForm({ names, save, done: 'Saved. It is on the start page of all who may see its streams.' }, label);

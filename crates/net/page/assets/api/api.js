@@ -10,7 +10,7 @@ const ADDRESS_MAX = 4000;
 /** The start of the warnings that a result is incomplete. The response also has them in a header. */
 const MAY_LACK_LINES = 'the result may lack lines';
 
-/** The codes that the page uses, each with the status and text by which it is recognised from Skald 1.1.0 or Loki. */
+/** The codes that the page uses, each with the status and text by which it is recognised from Loki. */
 const FALLBACK_CODES = Object.entries({
   series_limit: /^400 maximum number of series/,
   length_limit: /^400 .*max_query_length/,

@@ -16,7 +16,7 @@ use crate::{
 /// The reason why a request has no task to run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// This version or the scheduler lacks the kind of task or survey. The frontends of 1.1.0 match the text.
+    /// This version or the scheduler lacks the kind of task or survey.
     #[error("a request without a task")]
     UnknownTask,
     /// Its tenant or shard is malformed.
@@ -145,9 +145,9 @@ impl TryFrom<pb::SurveyTask> for SurveyTask {
             Question::Fields(pb::FieldsRequest { name, limit, all, own_names }) => {
                 SurveyKind::Fields { name, limit, all, own_names }
             }
-            Question::Values(pb::ValuesRequest { only, own_names, derives }) => {
+            Question::Values(pb::ValuesRequest { only, derives, .. }) => {
                 let only = only.into_iter().map(|only| (only.field, only.value)).collect();
-                SurveyKind::Values { only, own_names, derives }
+                SurveyKind::Values { only, derives }
             }
             Question::Examples(limit) => SurveyKind::Examples { limit },
             Question::Counts(pb::CountsRequest { patterns, step_ns }) => SurveyKind::Counts { patterns, step_ns },

@@ -102,9 +102,9 @@ fn survey(task: SurveyTask) -> pb::SurveyTask {
         SurveyKind::Fields { name, limit, all, own_names } => {
             Question::Fields(pb::FieldsRequest { name, limit, all, own_names })
         }
-        SurveyKind::Values { only, own_names, derives } => {
+        SurveyKind::Values { only, derives } => {
             let only = only.into_iter().map(|(field, value)| pb::FieldValue { field, value }).collect();
-            Question::Values(pb::ValuesRequest { only, own_names, derives })
+            Question::Values(pb::ValuesRequest { only, own_names: true, derives })
         }
         SurveyKind::Examples { limit } => Question::Examples(limit),
         SurveyKind::Counts { patterns, step_ns } => Question::Counts(pb::CountsRequest { patterns, step_ns }),

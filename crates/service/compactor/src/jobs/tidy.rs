@@ -1,6 +1,4 @@
 //! Keeps the records of the past from slowing every start: archives settled delete requests, and retires ended logs (S3).
-//!
-//! Both delete objects that earlier releases rely on, and so wait until the ring has none of those.
 
 use skald_catalog::{Change, DeleteLedger};
 use skald_model::{CommitVector, Timestamp};

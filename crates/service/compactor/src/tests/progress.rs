@@ -25,10 +25,11 @@ use crate::Compactor;
 const MINUTE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// Makes `m0` the only compactor, beside four ingesters and a gateway of this `protocol`.
-fn join(site: &Site, protocol: u32) {
+/// Makes `m0` the only compactor, beside four ingesters and a gateway.
+fn join(site: &Site) {
     let mut rings = rings(&[PROTOCOL]);
-    let gateway = Instance { state: State::Active, protocol, ..Instance::new(INDEX_GATEWAY_RING, "g", "g:1") };
+    let gateway =
+        Instance { state: State::Active, protocol: PROTOCOL, ..Instance::new(INDEX_GATEWAY_RING, "g", "g:1") };
     rings.update(INDEX_GATEWAY_RING, gateway, 1).unwrap();
     site.cluster.rings.send_replace(Arc::new(rings));
 }
@@ -97,7 +98,7 @@ async fn a_forced_round_ends_although_folds_keep_coming() {
     site.cluster.config.interval = Duration::from_secs(1);
     site.cluster.config.policy.fold_age = Duration::ZERO;
     site.cluster.window_ns = 1_000_000;
-    join(&site, PROTOCOL);
+    join(&site);
     let at = NOW_MS as i64 * 1_000_000;
     let compactor = start(&site);
     let store = site.store.clone();
@@ -143,7 +144,7 @@ async fn the_time_before_a_start_counts_towards_the_age_of_unfolded_objects() {
 async fn short_runs_fold_seal_collect_and_retire() {
     let mut site = Site::new();
     site.cluster.config.policy.fold_age = HOUR;
-    join(&site, PROTOCOL);
+    join(&site);
     site.pass(3 * HOUR);
     site.write([1, 2]).await;
     site.cluster.flush("m1", 1, &[("t", "x", 1, 1, "line1".into())]).await;
@@ -164,12 +165,12 @@ async fn a_replaced_ingester_leaves_only_its_end_in_the_root() {
     let writer = Writer::new("a").unwrap();
     site.write([1, 2]).await;
     site.store.put(&keys::roster_key(&writer, 7), "record".into()).await.unwrap();
-    join(&site, 1);
+    site.cluster.rings.send_replace(Arc::new(rings(&[PROTOCOL])));
     let compactor = start(&site);
     run_for_hours(&site, &compactor).await;
-    assert_eq!(traces(&site).await.len(), 3, "an earlier release needs the SEAL and the registration");
+    assert_eq!(traces(&site).await.len(), 3, "a ring without a gateway may be incomplete");
 
-    join(&site, PROTOCOL);
+    join(&site);
     for expect in [3, 0] {
         compactor.run_now().await.unwrap();
         assert_eq!(traces(&site).await.len(), expect);
@@ -197,16 +198,16 @@ async fn rows_of_archived_delete_requests_stay_deleted() {
     site.cluster.gateway = Some(Arc::new(SickGateway::default()));
     let at = 1_600_000_000_000_000_000;
     site.write([at]).await;
-    join(&site, 1);
+    site.cluster.rings.send_replace(Arc::new(rings(&[PROTOCOL])));
     let compactor = start(&site);
     for number in 0..20 {
         let query = format!("query=%7Bapp%3D%22x%22%7D%7C%3D%22secret{number}%22&start=1500000000");
         assert_eq!(delete_api(&compactor, "POST", &query).await.0, 204);
     }
     run_for_hours(&site, &compactor).await;
-    assert_eq!(site.keys(keys::DELETES_PREFIX).await.len(), 60, "an earlier release reads no archive");
+    assert_eq!(site.keys(keys::DELETES_PREFIX).await.len(), 60, "a ring without a gateway may be incomplete");
 
-    join(&site, PROTOCOL);
+    join(&site);
     site.pass(31 * 24 * HOUR);
     run_for_hours(&site, &compactor).await;
     assert_eq!(site.keys(keys::DELETES_PREFIX).await.len(), 2);

@@ -27,16 +27,13 @@ use values::ValueSurvey;
 /// Runs a survey task.
 pub(crate) async fn survey(attempt: &Arc<Attempt>, task: &SurveyTask) -> Result<pb::SurveyOutcome, Failure> {
     let SurveyTask { range, bytes_max, .. } = *task;
-    let naming = |own_names: bool| if own_names { Naming::Own } else { Naming::Labels };
     match task.kind.clone() {
         SurveyKind::Fields { name, limit, all, own_names } => {
-            let fields = Fields::new(name, limit, all).named(naming(own_names));
+            let fields = Fields::new(name, limit, all).named(if own_names { Naming::Own } else { Naming::Labels });
             run(attempt, task, move |_, _| Ok(FieldDetector::new(fields, bytes_max))).await
         }
-        SurveyKind::Values { only, own_names, derives } => {
-            let naming = naming(own_names);
-            run(attempt, task, move |attempt, expr| ValueSurvey::new(expr, &only, naming, derives, &attempt.budget))
-                .await
+        SurveyKind::Values { only, derives } => {
+            run(attempt, task, move |attempt, expr| ValueSurvey::new(expr, &only, derives, &attempt.budget)).await
         }
         SurveyKind::Examples { limit } => run(attempt, task, move |_, _| Ok(ExampleSurvey::new(limit))).await,
         SurveyKind::Counts { patterns, step_ns } => {

@@ -33,8 +33,7 @@ pub(super) struct Feed {
     memory: Memory,
     clock: Clock,
     tenant: TenantId,
-    /// See [`TailParams::for_ingesters`](super::request::TailParams::for_ingesters).
-    queries: Vec<String>,
+    query: String,
     set: ReadSet,
     /// Time at which `set` was taken from the ring.
     refreshed_ns: i64,
@@ -44,7 +43,7 @@ pub(super) struct Feed {
 
 impl Feed {
     /// Connects to the healthy ingesters. The caller then reads the earlier rows from storage.
-    pub(super) async fn open(executor: &Executor, clock: Clock, tenant: TenantId, queries: Vec<String>) -> Self {
+    pub(super) async fn open(executor: &Executor, clock: Clock, tenant: TenantId, query: String) -> Self {
         let now_ns = clock.now_ns();
         let cluster = executor.cluster.clone();
         let set = cluster.recent_shard(&tenant);
@@ -54,7 +53,7 @@ impl Feed {
             memory: executor.memory.clone(),
             clock,
             tenant,
-            queries,
+            query,
             set,
             refreshed_ns: now_ns,
             links: StreamMap::new(),
@@ -134,12 +133,11 @@ impl Feed {
         for member in &self.set.members {
             if is_wanted(member) && !self.links.contains_key(&member.instance.id) {
                 let api = (self.cluster.ingesters)(&member.instance);
-                let tenant = self.tenant.as_str();
-                let request = |query| pb::TailRequest { tenant: tenant.to_owned(), query, ..Default::default() };
-                let requests = self.queries.iter().cloned().map(request).collect();
+                let (tenant, query) = (self.tenant.as_str().to_owned(), self.query.clone());
+                let request = pb::TailRequest { tenant, query, ..Default::default() };
                 self.links.insert(
                     member.instance.id.clone(),
-                    link::open(api, requests, self.memory.clone(), self.refreshed_ns),
+                    link::open(api, request, self.memory.clone(), self.refreshed_ns),
                 );
             }
         }

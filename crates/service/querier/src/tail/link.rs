@@ -6,11 +6,7 @@ use futures::StreamExt;
 use skald_memory::{Memory, Share};
 use skald_model::Rows;
 use skald_server::query_text;
-use skald_wire::{
-    RpcError,
-    api::{IngesterApi, RpcStream},
-    pb,
-};
+use skald_wire::{RpcError, api::IngesterApi, pb};
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 
@@ -42,10 +38,10 @@ pub(super) struct TailRows {
     _memory: Share,
 }
 
-/// Connects in the background, with the first of `requests` that the ingester accepts. Dropping the result disconnects.
+/// Connects in the background. Dropping the result disconnects.
 pub(super) fn open(
     api: Arc<dyn IngesterApi>,
-    requests: Vec<pb::TailRequest>,
+    request: pb::TailRequest,
     memory: Memory,
     now_ns: i64,
 ) -> ReceiverStream<Event> {
@@ -53,7 +49,7 @@ pub(super) fn open(
     // A call that nobody polls while the client is slow could keep a query worker of this process reserved.
     tokio::spawn(async move {
         let outcome = tokio::select! {
-            outcome = forward(&*api, requests, &memory, now_ns, &events) => outcome,
+            outcome = forward(&*api, request, &memory, now_ns, &events) => outcome,
             () = events.closed() => return,
         };
         if let Err(error) = outcome {
@@ -66,12 +62,12 @@ pub(super) fn open(
 
 async fn forward(
     api: &dyn IngesterApi,
-    requests: Vec<pb::TailRequest>,
+    request: pb::TailRequest,
     memory: &Memory,
     opened_ns: i64,
     events: &mpsc::Sender<Event>,
 ) -> Result<(), RpcError> {
-    let opening = timeout(CONNECT_TIMEOUT, first_accepted(api, requests)).await;
+    let opening = timeout(CONNECT_TIMEOUT, api.tail(request)).await;
     let mut parts = opening.map_err(|_| RpcError::Deadline(format!("no answer within {CONNECT_TIMEOUT:?}")))??;
     events.send(Event::Connected).await.or(Err(RpcError::Cancelled))?;
     while let Some(part) = parts.next().await {
@@ -79,20 +75,6 @@ async fn forward(
         events.send(Event::Part(Box::new(part))).await.or(Err(RpcError::Cancelled))?;
     }
     Ok(())
-}
-
-async fn first_accepted(
-    api: &dyn IngesterApi,
-    requests: Vec<pb::TailRequest>,
-) -> Result<RpcStream<pb::TailPart>, RpcError> {
-    let mut refusal = String::new();
-    for request in requests {
-        match api.tail(request).await {
-            Err(RpcError::Invalid(text)) => refusal = text,
-            opened => return opened,
-        }
-    }
-    Err(RpcError::Invalid(refusal))
 }
 
 fn decode(part: pb::TailPart, memory: &Memory, opened_ns: i64) -> Result<TailRows, RpcError> {

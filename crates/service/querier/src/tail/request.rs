@@ -72,16 +72,6 @@ impl TailParams {
         })
     }
 
-    /// Returns the queries to offer to an ingester, in turn. One that would misread the first refuses it, and then sends
-    /// all rows of the streams.
-    pub(super) fn for_ingesters(&self) -> Vec<String> {
-        if !self.expr.needs_own_names() {
-            return vec![self.query.clone()];
-        }
-        let selector = LogExpr { matchers: self.expr.matchers.clone(), stages: Vec::new() };
-        vec![self.query.clone() + skald_logql::rollout::OWN_NAMES_GUARD, selector.to_string()]
-    }
-
     /// Applies the tenant's limits on queries. The stored lines are cut to them rather than refused, because clients
     /// choose `start` and `limit` without asking their users.
     pub(super) fn limited(mut self, limits: &Limits, now_ns: i64) -> Result<Self, String> {

@@ -220,10 +220,6 @@ impl World {
         *self.ingesters[ingester].mode.lock() = Mode::Alive;
     }
 
-    pub(super) fn misread_names(&self, ingester: usize) {
-        *self.ingesters[ingester].mode.lock() = Mode::MisreadsNames;
-    }
-
     pub(super) fn hang(&self, ingester: usize) {
         *self.ingesters[ingester].mode.lock() = Mode::Hangs;
     }

@@ -105,12 +105,11 @@ fn order(i: usize) -> Row {
 }
 
 #[tokio::test]
-async fn a_field_is_found_by_its_own_name_wherever_rows_are_and_with_old_ingesters() {
+async fn a_field_is_found_by_its_own_name_wherever_rows_are() {
     PAGE_BYTES.set(16 << 10);
     let all: [fn(usize) -> Vec<Location>; 2] = [|_| vec![Location::Folded], mixed_locations];
     for (number, locations) in all.into_iter().enumerate() {
         let world = World::new(&Vec::from_iter((0..1200).map(|i| (order(i), locations(i))))).await;
-        (0..3).for_each(|ingester| world.misread_names(ingester));
         for stage in ["| search `결과:실패`", "| search `-결과:성공`", "| fields r=`결과` | r=`실패`"] {
             assert_eq!(found(&world, stage).await.0, [0, 200, 400, 600, 800, 1000], "{stage}");
             let query = format!("sum(count_over_time({{app=`a`}} {stage} [1h]))");

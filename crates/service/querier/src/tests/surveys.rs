@@ -229,16 +229,6 @@ async fn fields_have_their_own_names_only_on_request_wherever_rows_are() {
             |field: pb::FieldCounts| (field.present.unwrap().text, field.values.iter().map(|it| it.lines).sum());
         let expect = [("결과", 2000), ("узел_결과", 1000), ("지역", 0)].map(|(name, lines)| (name.to_owned(), lines));
         assert_eq!(fields.map(lines).collect::<BTreeMap<String, u64>>(), expect.into());
-
-        // A frontend of release 1.1.0 asks for labels, in both of its passes.
-        for only in [Vec::new(), vec![pb::FieldValue { field: "gr__e".into(), value: "3".into() }]] {
-            let request = pb::ValuesRequest { only, own_names: false, derives: false };
-            let counts = run_query(world, task(ALL, Question::Values(request))).await.values;
-            let present = counts.into_iter().flat_map(|counts| counts.fields).filter_map(|field| field.present);
-            let present: BTreeMap<String, u64> = present.map(|count| (count.text, count.lines)).collect();
-            assert!(present.keys().all(|name| name.is_ascii()), "{present:?}");
-            assert_eq!(present["gr__e"], 2000);
-        }
     }
 }
 

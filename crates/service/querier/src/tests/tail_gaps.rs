@@ -167,10 +167,9 @@ async fn lines_of_long_ago_are_skipped_and_counted_once() {
 }
 
 #[tokio::test]
-async fn an_ingester_that_would_misread_a_search_sends_all_rows() {
+async fn the_stage_that_a_frontend_of_1_3_appends_changes_no_tail() {
     let world = World::new(&[]).await;
-    (0..3).for_each(|ingester| world.misread_names(ingester));
-    let params = "query={app=%22a%22}|search%22%C3%A9:1%22&cursor=new";
+    let params = "query={app=%22a%22}|search%22%C3%A9:1%22%0A|fields%20_=%22%22&cursor=new";
     let socket = connect(&serve(&world).await, params).await.unwrap();
     let mut client = Client { socket, lines: Vec::new(), skipped: 0, cursor: String::new() };
     client.read(0).await;

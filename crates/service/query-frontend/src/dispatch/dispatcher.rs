@@ -20,7 +20,6 @@ use skald_wire::{
 };
 
 use super::{
-    old_queriers,
     output::TaskOutput,
     schedulers::{Balancer, Named, Schedulers},
     task_kind::TaskKind,
@@ -39,8 +38,12 @@ const SCHEDULER_TIMEOUT: Duration = Duration::from_secs(30);
 /// Error message after that timeout.
 const NO_SCHEDULER: &str = "no query scheduler is connected; is one running, and does it see this ring?";
 
-/// Error message for a task that ran with optimisations although they were switched off.
-const STILL_OPTIMIZED: &str = "X-Skald-No-Optimizations needs all queriers and schedulers to be upgraded";
+/// The oldest [version](skald_logql::SEMANTICS_VERSION) whose results are accepted. Queriers are in no ring, so this is
+/// the only place that can refuse an older one.
+const QUERIERS_FROM_VERSION: u32 = 8;
+
+/// Error message for the result of an older querier.
+const TOO_OLD: &str = "a querier or scheduler is older than Skald 1.3.0, and must be upgraded";
 
 /// Error message for a volume that was counted without its filters.
 const FILTERS_IGNORED: &str = "a volume with a matcher on structured metadata needs all queriers to be upgraded";
@@ -242,17 +245,10 @@ impl Dispatcher {
                 self.querier_slots.store(outcome.slots, Ordering::Relaxed);
             }
             let querier = response.as_ref().ok().map(|outcome| outcome.querier.clone());
-            let is_misread = match &response {
-                Ok(outcome) if old_queriers::may_have_sent(outcome) => self.note_old_querier(request, task).await?,
-                _ => false,
-            };
-            let checked = match is_misread {
+            let checked = match &response {
                 // As a server error, it sends the task to another querier.
-                true => Err(QueryError::new(503, old_queriers::NOT_UPGRADED)),
-                false if response.as_ref().is_ok_and(|outcome| ignores_filters(outcome, task)) => {
-                    Err(QueryError::new(503, FILTERS_IGNORED))
-                }
-                false => check_response(request, tenant, response),
+                Ok(outcome) if ignores_filters(outcome, task) => Err(QueryError::new(503, FILTERS_IGNORED)),
+                _ => check_response(request, tenant, response),
             };
             let error = match checked {
                 Ok(done) => return Ok(done),
@@ -274,14 +270,6 @@ impl Dispatcher {
             tracing::debug!(request_id = %request.id, %tenant, attempt, error = query_text(&error), "task is tried again");
             tokio::time::sleep(delay).await;
         }
-    }
-
-    /// Returns whether an [old querier](old_queriers) cannot run `task`. Otherwise notes that one has a part in the result.
-    async fn note_old_querier<T: TaskKind>(&self, request: &RequestContext, task: &T) -> Result<bool, QueryError> {
-        let task = task.clone();
-        let cannot_run = self.work(move || Ok(old_queriers::cannot_run(task))).await?;
-        request.has_old_querier.fetch_or(!cannot_run, Ordering::Relaxed);
-        Ok(cannot_run)
     }
 
     /// Returns the next scheduler, waiting for one if necessary.
@@ -354,12 +342,11 @@ fn check_response(
     tenant: &TenantId,
     response: Result<pb::TaskOutcome, RpcError>,
 ) -> Result<(Outcome, pb::TaskStats), QueryError> {
-    let pb::TaskOutcome { outcome, stats, basis, no_optimizations, omissions, .. } = response?;
+    let pb::TaskOutcome { outcome, stats, basis, semantics_version, omissions, .. } = response?;
     let outcome = outcome.ok_or_else(|| QueryError::internal("a task ended without an outcome"))?;
     let purpose = match outcome {
         Outcome::Error(error) => return Err(error.into()),
-        // The result would pass for a check. As a server error, it sends the task to another querier.
-        _ if request.optimizations.are_off() && !no_optimizations => return Err(QueryError::new(503, STILL_OPTIMIZED)),
+        _ if semantics_version < QUERIERS_FROM_VERSION => return Err(QueryError::new(503, TOO_OLD)),
         Outcome::Shards(_) => None,
         Outcome::Freshness(_) => Some(Purpose::Validators),
         _ => Some(Purpose::Result),

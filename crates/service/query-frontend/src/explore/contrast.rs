@@ -12,7 +12,7 @@ mod services;
 mod sides;
 mod text;
 
-use std::{collections::BTreeSet, sync::atomic::Ordering};
+use std::collections::BTreeSet;
 
 use skald_logql::{
     LogExpr, MatchOp, Matcher, field_names,
@@ -23,13 +23,13 @@ use skald_logql::{
     },
 };
 use skald_model::{Direction, TimeRange};
-use skald_patterns::contrast::{ARRAY, Derived, LINE, Lines, ValueCounts, ValueLines, is_telling};
+use skald_patterns::contrast::{ARRAY, Derived, LINE, Lines, ValueLines};
 
 use count::LineSet;
 use passes::FirstPass;
 pub(crate) use request::ContrastRequest;
 use request::{Baseline, Order};
-use sides::{Candidates, Sides};
+use sides::Candidates;
 use text::TextValues;
 
 use crate::{
@@ -45,11 +45,6 @@ const LOGFMT: Stage = Stage::Logfmt { strict: false, keep_empty: false, extracti
 
 const SAMPLED: &str =
     "a sample of the lines chose the values to compare, so more may differ; the listed counts are exact";
-
-const OLD_QUERIER: &str =
-    "fields with names beyond ASCII are left out until all queriers are upgraded, so more may differ";
-
-const NOT_DERIVED: &str = "templates and ranges are left out until all queriers are upgraded, so more may differ";
 
 const MANY_MESSAGES: &str = "only the most frequent messages were compared, so more may differ";
 
@@ -104,9 +99,6 @@ pub(crate) async fn run_contrast(
     let FirstPass { sets, sides, services, is_sampled, is_selection_sampled } =
         first_pass(engine, request, &query, sets, &baseline).await?;
     let has_text = is_deep && text::is_plain(&sides.selected);
-    let has_old_querier = || request.has_old_querier.load(Ordering::Relaxed);
-    let beyond_ascii = beyond_ascii(&sides);
-    tested.extend(beyond_ascii.iter().filter(|_| has_old_querier()).cloned());
     let choosing = engine.dispatcher.work(move || {
         if !is_sampled {
             return Ok((sides.candidates(&tested, order, limit), None));
@@ -129,16 +121,12 @@ pub(crate) async fn run_contrast(
     if !found.unsure.is_empty() {
         second_pass(&engine.dispatcher, request, &sets, &baseline, &mut found, None).await?;
     }
-    // An old querier may also have joined for the second pass.
-    let is_miscounted = has_old_querier() && !beyond_ascii.is_empty();
-    found.exact.retain(|value| !is_miscounted || is_telling(&value.field, &beyond_ascii));
     let mut text = TextValues::default();
     if has_text {
         text = text::add_values(engine, request, &sets, baseline.includes_selection(), &mut found).await?;
     }
     let reporting = move || Ok(Contrast { services, is_sampled, is_deep, ..report(&query, found, &text, limit) });
     let mut result = engine.dispatcher.work(reporting).await?;
-    result.warnings.extend(is_miscounted.then(|| OLD_QUERIER.to_owned()));
     result.warnings.extend(is_sampled.then(|| SAMPLED.to_owned()));
     Ok(result)
 }
@@ -179,14 +167,6 @@ async fn with_inner_values(
 ) -> Result<LogExpr, QueryError> {
     let mut range = RangeRequest::of_lines(String::new(), range, 1, Direction::Backward);
     Ok(resolve_log(engine, request, &mut range, log).await?.0)
-}
-
-/// Returns the labels of the fields in lines whose names go beyond ASCII. Old queriers count those fields under these.
-fn beyond_ascii(sides: &Sides) -> Vec<String> {
-    let fields = sides.all().flat_map(ValueCounts::fields);
-    let fields = fields.filter(|(name, field)| !name.is_ascii() && field.parsers != 0);
-    let labels: BTreeSet<String> = fields.map(|(name, _)| field_names::label(name).into_owned()).collect();
-    labels.into_iter().collect()
 }
 
 /// Returns the stage that makes labels of the fields beyond ASCII that the label filters among `filters` test, if any.
@@ -241,7 +221,6 @@ fn report(query: &LogExpr, found: Candidates, text: &TextValues, limit: usize) -
     let rows = found.rows(limit);
     let arrays = found.unlisted_arrays(&Vec::from_iter(rows.iter().flatten().map(|value| &*value.field)));
     result.rows = rows.into_iter().map(|row| row.into_iter().map(finding).collect()).collect();
-    result.warnings.extend(found.lacks_derived.then(|| NOT_DERIVED.to_owned()));
     result.warnings.extend(text.is_partial.then(|| MANY_MESSAGES.to_owned()));
     result.skipped = found.skipped.union(&arrays).cloned().collect();
     if found.lacks_fields || !result.skipped.is_empty() {

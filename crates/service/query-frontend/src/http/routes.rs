@@ -191,7 +191,6 @@ async fn serve_inner(
             sizes_whole_streams: false,
             wants_largest: false,
             own_series_max: None,
-            has_old_querier: Arc::default(),
             omissions: omissions.clone(),
             history_before_ns: history_age.zip(range).and_then(|(age, range)| end_of_history(age, range.1, now_ns)),
             memory: memory.clone(),

@@ -26,11 +26,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use skald_access::Bound;
 use skald_config::LimitsHandle;
 use skald_http_formats::params::Params;
-use skald_logql::{
-    LogExpr,
-    rollout::{OWN_NAMES_GUARD, may_need_own_names},
-    syntax::{ast::Stage, may_have_alias},
-};
+use skald_logql::syntax::ast::Stage;
 use skald_memory::{Memory, Owner, Part};
 use skald_server::{
     ApiError, Bounded, Dialer, Duplex, ORG_ID, REQUEST_ID, TRACEPARENT, TailClient, TailEnd, TailHandshake, Workers,
@@ -43,8 +39,6 @@ use tokio_tungstenite::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use upstream::{READ_BYTES, ReadBuffer};
-
-use crate::dispatch::old_queriers;
 
 /// Timeout for a querier to accept a tail, which only involves checking parameters.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -146,7 +140,7 @@ async fn tail(
     }
     let filters =
         bound.on_metadata(&proxy.limits.for_tenant(&tenant).demote_labels).cloned().map(Stage::from).collect();
-    let Forwarded { path, is_guarded } = match bounded_path(&proxy.workers, uri, bound, filters).await {
+    let path = match bounded_path(&proxy.workers, uri, bound, filters).await {
         Ok(path) => path,
         Err(reason) => return ApiError::query(StatusCode::BAD_REQUEST, reason).into_response(),
     };
@@ -158,7 +152,7 @@ async fn tail(
         Ok(buffer) => buffer,
         Err(shortage) => return handshake.refuse(&shortage.to_string()),
     };
-    let querier = match dial(&proxy.dialer, &format!("{queriers}{path}"), &headers, &buffer, is_guarded).await {
+    let querier = match dial(&proxy.dialer, &format!("{queriers}{path}"), &headers, &buffer).await {
         Ok(querier) => querier,
         Err(rejection) => return rejection,
     };
@@ -169,60 +163,34 @@ async fn tail(
     })
 }
 
-/// A tail's request to a querier.
-struct Forwarded {
-    /// With its parameters.
-    path: String,
-    /// True if a querier that would misread its query refuses it.
-    is_guarded: bool,
-}
-
-impl Forwarded {
-    fn unchanged(uri: &Uri) -> Self {
-        Self { path: uri.path_and_query().map_or("", |p| p.as_str()).to_owned(), is_guarded: false }
-    }
-}
-
-/// Returns the request for the querier. The bound is added to the query and its aliases are expanded,
-/// so that any querier version reads it alike, or refuses it. `filters` are those of the bound's matchers on metadata. The
-/// matchers stay, because the querier checks the selector.
-async fn bounded_path(workers: &Workers, uri: Uri, bound: Bound, filters: Vec<Stage>) -> Result<Forwarded, String> {
+/// Returns the path and the parameters for the querier. The bound is added to the query, because the querier may have no
+/// users configured. `filters` are those of the bound's matchers on metadata. The matchers stay, because the querier checks
+/// the selector.
+async fn bounded_path(workers: &Workers, uri: Uri, bound: Bound, filters: Vec<Stage>) -> Result<String, String> {
     let params = Params::parse("", uri.query().unwrap_or(""))?;
-    let is_as_written = bound.is_open() && !may_have_alias(params.get("query"));
-    if is_as_written && !may_need_own_names(params.get("query")) {
-        return Ok(Forwarded::unchanged(&uri));
+    if bound.is_open() {
+        return Ok(uri.path_and_query().map_or("", |path| path.as_str()).to_owned());
     }
-    let rewriting = workers.run(move |_| match skald_logql::parse_log_selector(params.get("query")) {
-        Ok(mut expr) if !is_as_written || expr.needs_own_names() => {
-            expr.stages.splice(..0, filters);
-            Ok(rewrite_path(&uri, &params, expr, &bound))
-        }
-        Err(error) if !is_as_written => Err(error.with_hint(params.get("query")).to_string()),
-        _ => Ok(Forwarded::unchanged(&uri)),
+    let rewriting = workers.run(move |_| {
+        let written = params.get("query");
+        let mut expr =
+            skald_logql::parse_log_selector(written).map_err(|error| error.with_hint(written).to_string())?;
+        expr.stages.splice(..0, filters);
+        bound.apply_to(&mut expr);
+        let query = expr.to_string();
+        let pairs = params.iter().filter(|(name, _)| *name != "query").chain([("query", query.as_str())]);
+        let pairs: Vec<_> = pairs
+            .map(|(name, value)| {
+                format!("{}={}", utf8_percent_encode(name, ESCAPED), utf8_percent_encode(value, ESCAPED))
+            })
+            .collect();
+        Ok(format!("{}?{}", uri.path(), pairs.join("&")))
     });
     rewriting.await.map_err(|error| error.to_string())?
 }
 
-/// Makes `expr` within `bound` the `query` parameter of `uri`. CPU-bound.
-fn rewrite_path(uri: &Uri, params: &Params, mut expr: LogExpr, bound: &Bound) -> Forwarded {
-    bound.apply_to(&mut expr);
-    let is_guarded = expr.needs_own_names();
-    let query = expr.to_string() + if is_guarded { OWN_NAMES_GUARD } else { "" };
-    let pairs = params.iter().filter(|(name, _)| *name != "query").chain([("query", query.as_str())]);
-    let pairs: Vec<_> = pairs
-        .map(|(name, value)| format!("{}={}", utf8_percent_encode(name, ESCAPED), utf8_percent_encode(value, ESCAPED)))
-        .collect();
-    Forwarded { path: format!("{}?{}", uri.path(), pairs.join("&")), is_guarded }
-}
-
 /// Opens a tail at a querier. On failure, returns the response for the client.
-async fn dial(
-    dialer: &Dialer,
-    url: &str,
-    headers: &HeaderMap,
-    buffer: &Arc<ReadBuffer>,
-    is_guarded: bool,
-) -> Result<Querier, Response> {
+async fn dial(dialer: &Dialer, url: &str, headers: &HeaderMap, buffer: &Arc<ReadBuffer>) -> Result<Querier, Response> {
     let unreachable = |error: &dyn std::fmt::Display| {
         // The parameters hold the query.
         let url = url.split_once('?').map_or(url, |(address, _)| address);
@@ -257,13 +225,7 @@ async fn dial(
         // Forward the querier's rejection to the client.
         Ok(Err(tungstenite::Error::Http(response))) => {
             let (parts, body) = response.into_parts();
-            let body = body.unwrap_or_default();
-            if is_guarded && old_queriers::is_refusal(&String::from_utf8_lossy(&body)) {
-                return Err(
-                    ApiError::query(StatusCode::SERVICE_UNAVAILABLE, old_queriers::NOT_UPGRADED).into_response()
-                );
-            }
-            let mut rejection = (parts.status, body).into_response();
+            let mut rejection = (parts.status, body.unwrap_or_default()).into_response();
             if let Some(content_type) = parts.headers.get(header::CONTENT_TYPE) {
                 rejection.headers_mut().insert(header::CONTENT_TYPE, content_type.clone());
             }

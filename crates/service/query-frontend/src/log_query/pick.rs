@@ -2,7 +2,7 @@
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_logql_engine::{LogEntries, eval::merge_picked};
-use skald_model::{ErrorCode, Pick, Ranking};
+use skald_model::{Pick, Ranking};
 use skald_wire::task::PickTask;
 
 use super::splits::task_for;
@@ -31,12 +31,7 @@ pub(crate) async fn run_ranking(
         tasks.push(PickTask { log: task_for(range, split), pick, context_filters: String::new() });
     }
     stats.splits += tasks.len() as u64;
-    let lines = run_picks(dispatcher, request, tasks, stats).await.map_err(|error| match error.code {
-        ErrorCode::UnknownTask => {
-            QueryError::bad_request("per, first, last and bottom need all queriers and schedulers to be upgraded")
-        }
-        _ => error,
-    })?;
+    let lines = run_picks(dispatcher, request, tasks, stats).await?;
     if let Some(label) = ranking.order.label().filter(|_| lines.is_empty()) {
         stats.warnings.push(format!("no line has a number, duration or size in the label {label}"));
     }

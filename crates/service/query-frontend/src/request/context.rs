@@ -4,7 +4,7 @@ use std::{
     num::NonZeroU64,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicU64, Ordering},
     },
     time::Instant,
 };
@@ -71,8 +71,6 @@ pub(crate) struct RequestContext {
     pub(crate) task_memory_max: u64,
     /// Bytes that the tasks of the request have read so far.
     pub(crate) bytes_read: Arc<AtomicU64>,
-    /// True if an [old querier](crate::dispatch::old_queriers) has run one of its tasks.
-    pub(crate) has_old_querier: Arc<AtomicBool>,
     pub(crate) omissions: Omissions,
     /// Set if the request may be answered without the ingesters. See [`pb::ExecuteRequest::history_before_ns`].
     pub(crate) history_before_ns: Option<i64>,

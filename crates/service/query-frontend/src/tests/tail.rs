@@ -32,7 +32,7 @@ async fn listen(router: Router) -> String {
     address.to_string()
 }
 
-/// Starts a querier that accepts all tails except those of the tenant `refused`. For `old`, it lacks bindings.
+/// Starts a querier that accepts all tails except those of the tenant `refused`.
 async fn querier() -> (String, mpsc::Receiver<Accepted>) {
     async fn accept(
         State(accepted): State<mpsc::Sender<Accepted>>,
@@ -42,9 +42,6 @@ async fn querier() -> (String, mpsc::Receiver<Accepted>) {
     ) -> Response {
         if headers["x-scope-orgid"] == "refused" {
             return (StatusCode::BAD_REQUEST, "parse error : unexpected end").into_response();
-        }
-        if headers["x-scope-orgid"] == "old" && uri.query().unwrap().contains("fields%20_") {
-            return (StatusCode::BAD_REQUEST, "parse error : syntax error: unexpected IDENTIFIER").into_response();
         }
         upgrade.on_upgrade(async move |socket| accepted.send((uri, headers, socket)).await.unwrap())
     }
@@ -198,33 +195,4 @@ async fn rejections_give_a_reason() {
     let (status, text) = connect(&dead, "t").await.unwrap_err();
     assert_eq!(status, 502);
     assert!(text.starts_with("cannot reach a querier for the live tail: "), "{text}");
-}
-
-#[tokio::test]
-async fn the_querier_gets_no_alias() {
-    let (querier, mut accepted) = querier().await;
-    let (address, _frontend) = frontend(&format!("http://{querier}")).await;
-    let uri = format!("ws://{address}/loki/api/v1/tail?query=%7Ba=%22b%22%7D%7C__search__=%22c%22");
-    let mut request = uri.into_client_request().unwrap();
-    request.headers_mut().insert("x-scope-orgid", "t".parse().unwrap());
-    let _socket = tokio_tungstenite::connect_async(request).await.unwrap();
-    let (uri, ..) = accepted.recv().await.unwrap();
-    assert_eq!(uri.query(), Some("query=%7Ba%3D%22b%22%7D%20%7C%20search%20%22c%22"));
-}
-
-#[tokio::test]
-async fn a_querier_that_would_misread_a_search_refuses_it() {
-    let (querier, _accepted) = querier().await;
-    let (address, _frontend) = frontend(&format!("http://{querier}")).await;
-    for (tenant, search, expect) in [("old", "%C3%A9:1", 503), ("old", "e:%C3%A9", 101), ("t", "%C3%A9:1", 101)] {
-        let uri = format!("ws://{address}/loki/api/v1/tail?query=%7Ba=%22b%22%7D%7Csearch%22{search}%22");
-        let mut request = uri.into_client_request().unwrap();
-        request.headers_mut().insert("x-scope-orgid", tenant.parse().unwrap());
-        let status = match tokio_tungstenite::connect_async(request).await {
-            Ok((_, answer)) => answer.status(),
-            Err(tungstenite::Error::Http(answer)) => answer.status(),
-            Err(other) => panic!("{other}"),
-        };
-        assert_eq!(status, expect, "{tenant} {search}");
-    }
 }

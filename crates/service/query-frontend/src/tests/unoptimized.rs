@@ -63,18 +63,6 @@ async fn only_true_and_false_are_values() {
 }
 
 #[tokio::test]
-async fn the_result_of_a_querier_that_ignores_it_is_never_returned() {
-    let world = World::new(Limits::default(), querier);
-    world.scheduler.old_queriers.store(1, Ordering::Relaxed);
-    assert_eq!(world.get(LINES, OFF).await.0, 200);
-    assert_eq!(*world.scheduler.last_avoided.lock(), ["q0"]);
-    world.scheduler.old_queriers.store(usize::MAX, Ordering::Relaxed);
-    let (status, body) = world.get(LINES, OFF).await;
-    assert!(status == 503 && body.contains("upgraded"), "{status} {body}");
-    assert_eq!(world.get(LINES, &[]).await.0, 200);
-}
-
-#[tokio::test]
 async fn the_read_limit_is_checked_before_any_line_is_read() {
     let world = World::new(Limits { max_query_bytes_read: ByteSize(999), ..Limits::default() }, querier);
     for route in ["query_range?query=X", "index/stats?query=X", "index/volume?query=X"] {

@@ -45,7 +45,7 @@ pub(super) struct Scheduler {
     pub(super) slots: AtomicUsize,
     /// Whether each task has asked for no optimisations.
     pub(super) no_optimizations: Mutex<Vec<bool>>,
-    /// The number of queriers that ignore this field. A task tries them first.
+    /// The number of queriers of release 1.2.0. A task tries them first.
     pub(super) old_queriers: AtomicUsize,
 }
 
@@ -69,9 +69,9 @@ impl SchedulerApi for Scheduler {
             stats: Some(stats),
             querier,
             omissions: Vec::new(),
-            no_optimizations: request.no_optimizations && !is_old,
-            basis: basis.filter(|_| !is_old),
-            semantics_version: if is_old { 0 } else { skald_logql::SEMANTICS_VERSION },
+            no_optimizations: request.no_optimizations,
+            basis,
+            semantics_version: if is_old { 5 } else { skald_logql::SEMANTICS_VERSION },
             slots: self.slots.load(Ordering::Relaxed) as u32,
         })
     }

@@ -97,7 +97,7 @@ pub(super) async fn own_deliveries(State(shared): State<Arc<Shared>>, Tenant(ten
 /// The last delivery of any ruler to each receiver of `tenant`.
 pub(super) async fn all_deliveries(shared: &Shared, tenant: &TenantId) -> Vec<Delivery> {
     let requests = others(shared).into_iter().map(|ruler| fetch::<Delivery>(shared, tenant, ruler, DELIVERIES_PATH));
-    // Rulers of 1.2.0 lack the route, and the request for groups logs any other failure.
+    // The request for groups logs the failure of a ruler.
     let mut all: Vec<Delivery> = join_all(requests).await.into_iter().flatten().flatten().collect();
     all.extend(shared.notifier.deliveries(tenant));
     all.sort_by(|a, b| a.receiver.cmp(&b.receiver).then(b.time.cmp(&a.time)));

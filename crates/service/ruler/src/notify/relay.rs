@@ -40,8 +40,7 @@ pub(crate) struct Refusal {
     status: u16,
     retry_after: Option<Duration>,
     text: String,
-    /// No receiver has sent the status, which is only for rulers of 1.2.0.
-    #[serde(default)]
+    /// True if no receiver has answered, so that `status` means nothing.
     is_unreachable: bool,
 }
 

@@ -59,7 +59,7 @@ async fn main() -> Result<()> {
     let mut rng = SmallRng::seed_from_u64(arguments.seed);
     let mut cluster = start(&from).await?;
     let mut names: Vec<String> = cluster.processes().iter().map(|process| process.name().to_owned()).collect();
-    let mut checks = Checks::start(&cluster, &from)?;
+    let mut checks = Checks::start(&cluster)?;
 
     println!("forward to {}", to.display());
     names.shuffle(&mut rng);
@@ -163,7 +163,6 @@ fn write_store_config(cluster: &Cluster) -> Result<PathBuf> {
 
 /// The load, the deleted lines, and the queries that check both.
 struct Checks {
-    last_release: PathBuf,
     load: Load,
     reader: Client,
     deleter: Client,
@@ -174,9 +173,8 @@ struct Checks {
 }
 
 impl Checks {
-    fn start(cluster: &Cluster, last_release: &Path) -> Result<Self> {
+    fn start(cluster: &Cluster) -> Result<Self> {
         Ok(Self {
-            last_release: last_release.to_owned(),
             load: Load::start(cluster.client(LOAD_TENANT)?),
             reader: cluster.client(LOAD_TENANT)?,
             deleter: cluster.client(DELETING_TENANT)?,
@@ -197,12 +195,6 @@ impl Checks {
 
         let compactors = cluster.processes().iter().filter(|process| process.service() == Service::Compactor);
         let compactor = compactors.cycle().nth(number).context("a compactor")?;
-        // A gateway of 1.2.0 serves before the compactors know it, and then gets the request a moment after the response.
-        let is_old =
-            |process: &&Process| process.service() == Service::IndexGateway && process.program() == self.last_release;
-        for gateway in cluster.processes().iter().filter(is_old) {
-            compactor.wait_for_ring_state(gateway.name(), "ACTIVE", TIMEOUT).await?;
-        }
         let mut url = reqwest::Url::parse(&(compactor.http_url() + "/loki/api/v1/delete"))?;
         let query = format!(r#"{{app="shop"}} |= "secret {number} ""#);
         url.query_pairs_mut().append_pair("query", &query).append_pair("start", "1700000000");

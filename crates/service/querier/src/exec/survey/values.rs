@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use skald_logql::{Budget, LogExpr, field_names::Naming, label_names};
+use skald_logql::{Budget, LogExpr, label_names};
 use skald_logql_engine::{FieldPlan, FieldQuery, LogEntries};
 use skald_model::LineCondition;
 use skald_patterns::contrast::{self, Count, ValueCounter};
@@ -25,12 +25,11 @@ impl ValueSurvey {
     pub(super) fn new(
         expr: &LogExpr,
         only: &[(String, String)],
-        naming: Naming,
         derives: bool,
         budget: &Budget,
     ) -> Result<Self, Failure> {
         budget.charge(contrast::BYTES_MAX)?;
-        let mut counter = ValueCounter::new(expr, only).named(naming);
+        let mut counter = ValueCounter::new(expr, only);
         counter.counts.derives = derives;
         Ok(Self { counter, nested: None })
     }

@@ -6,7 +6,6 @@ mod rounds;
 use std::{future::Future, sync::Arc};
 
 use futures::{Stream, StreamExt};
-use skald_logql::{LogExpr, rollout::OWN_NAMES_GUARD};
 use skald_model::{CommitVector, Rows, TimeSet, Timestamp};
 use skald_ring::{Instance, ReadQuorum};
 use skald_wire::{
@@ -149,28 +148,15 @@ where
 pub(crate) async fn rows(
     attempt: &Attempt,
     scope: &Scope,
-    mut request: pb::QueryRows,
+    request: pb::QueryRows,
 ) -> Result<Responses<IngesterRows>, Failure> {
-    if scope.pushed_down().is_some_and(LogExpr::needs_own_names) {
-        request.query += OWN_NAMES_GUARD;
-    }
     let calls = call_all(attempt, scope, |api, standby| {
         let mut request = request.clone();
         request.selection.get_or_insert_default().standby = Some(standby);
         async move {
-            let begin = |request| async {
-                let mut rest = api.query(request).await?;
-                let first = rest.next().await;
-                let first = first.ok_or_else(|| RpcError::Internal("an ingester answered nothing".into()))??;
-                Ok::<_, RpcError>((first, rest))
-            };
-            // An ingester that refuses the query can still send all rows, since the querier runs the stages too.
-            let unfiltered = may_be_unknown(&request.query);
-            let unfiltered = unfiltered.then(|| pb::QueryRows { query: String::new(), limit: 0, ..request.clone() });
-            let (mut first, rest) = match (begin(request).await, unfiltered) {
-                (Err(RpcError::Invalid(_)), Some(unfiltered)) => begin(unfiltered).await?,
-                (begun, _) => begun?,
-            };
+            let mut rest = api.query(request).await?;
+            let first = rest.next().await;
+            let mut first = first.ok_or_else(|| RpcError::Internal("an ingester answered nothing".into()))??;
             Reply::new(first.need.take(), first.reliance.take(), (api, first, rest))
         }
     });
@@ -221,10 +207,4 @@ pub(crate) async fn bounds(attempt: &Attempt, scope: &Scope) -> Result<Responses
         responses.by_ingester.iter_mut().for_each(|(_, bounds)| bounds.arrivals = None);
     }
     Ok(responses)
-}
-
-/// Returns whether an ingester of an earlier release may refuse `query`, for its stages or for its length.
-fn may_be_unknown(query: &str) -> bool {
-    const KNOWN_BYTES_MAX: usize = 128 << 10;
-    query.len() >= KNOWN_BYTES_MAX || query.contains("fields") || query.contains("[*]")
 }

@@ -40,8 +40,6 @@ pub(super) enum Mode {
     PausesMidway(Duration),
     /// Serves queries, but hangs on tails.
     HangsTails,
-    /// Refuses arguments of `fields`, and finds no row by a search, as release 1.1.0 does for names beyond ASCII.
-    MisreadsNames,
 }
 
 pub(super) type Caller = (Option<Arc<str>>, Option<Arc<str>>);
@@ -162,7 +160,6 @@ impl IngesterApi for FakeIngester {
 
     async fn query(&self, request: pb::QueryRows) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
         self.check().await?;
-        let is_misread = self.misreads(&request.query)?;
         *self.last_caller.lock() = (skald_server::current_request_id(), skald_server::current_traceparent());
         let pause = self.pause_midway();
         if let Some(object) = self.encoded.lock().as_ref().filter(|_| request.sections) {
@@ -173,7 +170,7 @@ impl IngesterApi for FakeIngester {
             };
             return Ok(futures::stream::iter([Ok(first)]).boxed());
         }
-        let rows = if is_misread { Rows::default() } else { self.select(&request.selection.unwrap()) };
+        let rows = self.select(&request.selection.unwrap());
         let shard = request.streams.as_ref().map_or(StreamRange::all(), |streams| streams.try_into().unwrap());
         let in_shard = rows.streams().filter(|(labels, _)| shard.contains(labels)).flat_map(|(_, range)| range);
         let rows = rows.gather(&in_shard.map(|row| row as u32).collect::<Vec<_>>());
@@ -270,23 +267,11 @@ impl IngesterApi for FakeIngester {
 
     async fn tail(&self, request: pb::TailRequest) -> Result<RpcStream<pb::TailPart>, RpcError> {
         self.check().await?;
-        assert!(!self.misreads(&request.query)?, "a tail would miss rows");
         if *self.mode.lock() == Mode::HangsTails {
             return std::future::pending().await;
         }
         let (sender, parts) = mpsc::channel(16);
         self.tails.lock().push(sender);
         Ok(ReceiverStream::new(parts).boxed())
-    }
-}
-
-impl FakeIngester {
-    /// See [`Mode::MisreadsNames`].
-    fn misreads(&self, query: &str) -> Result<bool, RpcError> {
-        let is_old = *self.mode.lock() == Mode::MisreadsNames;
-        if is_old && query.split("| fields ").skip(1).any(|rest| !rest.starts_with('|')) {
-            return Err(RpcError::Invalid("parse error: syntax error: unexpected IDENTIFIER".into()));
-        }
-        Ok(is_old && query.contains("| search"))
     }
 }

@@ -36,19 +36,17 @@ pub(super) async fn count_values(
 ) -> Result<ValueCounts, QueryError> {
     let lines = RangeRequest::of_lines(set.log.to_string(), set.range, 1, Direction::Forward);
     let splits: Vec<_> = survey::parts(&lines).into_iter().map(|(range, _)| (range, ALL_BYTES)).collect();
-    let kind = SurveyKind::Values { only: only.to_vec(), own_names: true, derives: set.is_deep };
+    let kind = SurveyKind::Values { only: only.to_vec(), derives: set.is_deep };
     let outcomes = run_surveys(dispatcher, request, &lines.query, &splits, sample, kind).await?;
-    let is_deep = set.is_deep;
-    dispatcher.work(move || Ok(merged(outcomes, is_deep))).await
+    dispatcher.work(move || Ok(merged(outcomes))).await
 }
 
-fn merged(outcomes: Vec<pb::SurveyOutcome>, is_deep: bool) -> ValueCounts {
+fn merged(outcomes: Vec<pb::SurveyOutcome>) -> ValueCounts {
     let received = |pb::TextCount { text, lines, missed }| (text.into_boxed_str(), Count { lines, missed });
     let mut all = ValueCounts::default();
     for sent in outcomes.into_iter().flat_map(|outcome| outcome.values) {
         let mut counts = ValueCounts::default();
         (counts.lines, counts.unlisted_max, counts.seen_values) = (sent.lines, sent.unlisted_max, sent.seen_values);
-        counts.lacks_derived = is_deep && !sent.has_derived;
         for pb::FieldCounts { present, parsers, values, unlisted_max, buckets, bucket_lines } in sent.fields {
             let (name, present) = received(present.unwrap_or_default());
             let mut field = FieldCounts::new(present, parsers, unlisted_max);

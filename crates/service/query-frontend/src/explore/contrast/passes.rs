@@ -108,7 +108,6 @@ pub(super) async fn second_pass(
     let others = Others { counts, overlap: baseline.includes_selection(), ..Others::default() };
     let again = merge_sides(dispatcher, selected, others, baseline).await?;
     found.add_parsers(&again);
-    found.lacks_derived |= again.all().any(|counts| counts.lacks_derived);
     for (field, value) in unsure {
         found.exact.push(ValueLines { lines: again.bounds(&field, &value)[0], field, value });
     }

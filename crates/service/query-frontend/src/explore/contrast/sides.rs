@@ -46,8 +46,6 @@ pub(super) struct Candidates {
     pub(super) skipped: BTreeSet<String>,
     /// True if a field that could differ is not even known by its name.
     pub(super) lacks_fields: bool,
-    /// True if a querier has not counted derived values.
-    pub(super) lacks_derived: bool,
     /// The number of values that were looked at.
     pub(super) compared: u64,
     /// The fields that describe a failure, as far as the query and the counts show.
@@ -78,8 +76,7 @@ impl Candidates {
 
     fn listed(&self, limit: usize) -> Vec<ValueLines> {
         let mut values = self.exact.clone();
-        values
-            .retain(|found| Derived::of(&found.value).is_none() || !self.lacks_derived && !self.is_array(&found.field));
+        values.retain(|found| Derived::of(&found.value).is_none() || !self.is_array(&found.field));
         // Of the labels that say the same, the shortest value stays.
         values.sort_by(|a, b| (a.value.len(), &a.field, &a.value).cmp(&(b.value.len(), &b.field, &b.value)));
         let (totals, compared) = (self.totals, self.compared + self.fields.len() as u64);
@@ -204,7 +201,6 @@ impl Sides {
 
     /// Notes the symptoms among the fields of `found`. Returns the best range of each field that has numbers.
     fn deepen(&self, found: &mut Candidates, tested: &[String]) -> Vec<(String, String)> {
-        found.lacks_derived = self.all().any(|counts| counts.lacks_derived);
         let mut buckets = BTreeMap::<&str, BTreeMap<u32, [u64; 2]>>::new();
         for (side, counts) in self.all().enumerate() {
             for (name, field) in counts.fields().filter(|(name, _)| found.fields.contains_key(*name)) {

@@ -1,6 +1,6 @@
 //! Detected fields: those of the newest lines, plus those that a survey finds in the whole range.
 
-use std::{collections::BTreeMap, sync::atomic::Ordering};
+use std::collections::BTreeMap;
 
 use skald_logql::{
     FieldParser, LogExpr,
@@ -56,7 +56,6 @@ pub(crate) async fn detect_fields(
         run_surveys(&engine.dispatcher, request, &lines.query, &survey::parts(&lines), sample, kind).await?
     };
     let is_sampled = outcomes.iter().any(|outcome| outcome.sampled);
-    let has_old_querier = own_names && !outcomes.is_empty() && request.has_old_querier.load(Ordering::Relaxed);
     engine
         .dispatcher
         .work_cancellable(move |time_slice| {
@@ -78,11 +77,11 @@ pub(crate) async fn detect_fields(
                 };
                 fields.merge(&found.name, field);
             }
-            let fields = fields.finish();
-            // Old queriers report the values of such fields under other names.
-            let lacks_values = has_old_querier && fields.keys().any(|name| !name.is_ascii());
-            let warning = (is_sampled || lacks_values).then_some(SAMPLED);
-            Ok(Detected { fields, limit, warnings: warning.into_iter().map(str::to_owned).collect() })
+            Ok(Detected {
+                fields: fields.finish(),
+                limit,
+                warnings: Vec::from_iter(is_sampled.then(|| SAMPLED.to_owned())),
+            })
         })
         .await
 }

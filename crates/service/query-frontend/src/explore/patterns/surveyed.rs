@@ -113,7 +113,7 @@ fn find(
     for outcome in outcomes {
         time_slice.check()?;
         for sent in &outcome.examples {
-            let line = Line { text: &sent.line, group: &sent.level, count: sent.count.max(1), weight: sent.weight };
+            let line = Line { text: &sent.line, group: &sent.level, count: sent.count, weight: sent.weight };
             examples.add(line, sent.priority);
         }
     }

@@ -10,8 +10,6 @@ pub struct Search {
     pub text: String,
     /// Its meaning.
     pub term: SearchTerm,
-    /// True if it names a field with characters beyond ASCII.
-    pub(crate) has_name_beyond_ascii: bool,
 }
 
 /// A condition on a record.
