@@ -114,7 +114,7 @@ impl Poster {
 
 async fn push(poster: &Poster, host: &str, batch: Batch) -> Result<()> {
     let entry = |(time, line): (Timestamp, String)| logproto::EntryAdapter {
-        timestamp: Some(SystemTime::from(time).into()),
+        timestamp: SystemTime::try_from(time).ok().map(Into::into),
         line,
         structured_metadata: Vec::new(),
     };

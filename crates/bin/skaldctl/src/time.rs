@@ -1,6 +1,6 @@
 //! Time ranges and the formatting of timestamps.
 
-use jiff::{Timestamp, Zoned, tz::TimeZone};
+use jiff::{Timestamp, ZonedDateTime, tz::TimeZone};
 
 /// A half-open time range, in nanoseconds since the epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,9 +34,9 @@ pub(crate) fn compact(nanos: i64, zone: &TimeZone) -> String {
 }
 
 /// A timestamp in `zone`.
-pub(crate) fn zoned(nanos: i64, zone: &TimeZone) -> Zoned {
+pub(crate) fn zoned(nanos: i64, zone: &TimeZone) -> ZonedDateTime {
     let timestamp = Timestamp::from_nanosecond(nanos.into());
-    timestamp.expect("the calendar is wider than 64 bits of nanoseconds").to_zoned(zone.clone())
+    timestamp.expect("the calendar is wider than 64 bits of nanoseconds").to_zoned_datetime(zone.clone())
 }
 
 #[cfg(test)]

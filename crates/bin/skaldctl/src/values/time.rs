@@ -54,7 +54,7 @@ impl Moment {
                 Self::Civil(day.to_datetime(*time)).resolve(now, zone)
             }
             Self::Civil(time) => {
-                let zoned = time.to_zoned(zone.clone()).map_err(|e| anyhow!(Usage(format!("{time}: {e}"))))?;
+                let zoned = time.to_zoned_datetime(zone.clone()).map_err(|e| anyhow!(Usage(format!("{time}: {e}"))))?;
                 nanos(zoned.timestamp()).map_err(|text| anyhow!(Usage(text)))
             }
         }

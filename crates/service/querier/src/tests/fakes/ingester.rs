@@ -265,7 +265,7 @@ impl IngesterApi for FakeIngester {
         })
     }
 
-    async fn tail(&self, request: pb::TailRequest) -> Result<RpcStream<pb::TailPart>, RpcError> {
+    async fn tail(&self, _: pb::TailRequest) -> Result<RpcStream<pb::TailPart>, RpcError> {
         self.check().await?;
         if *self.mode.lock() == Mode::HangsTails {
             return std::future::pending().await;
