@@ -92,7 +92,7 @@ impl RingView {
 
     /// A value that changes whenever streams may move between members.
     pub fn placement_version(&self) -> u64 {
-        self.in_placement().fold(self.has_few_sets.into(), |version, member| score(member.seed, version))
+        self.in_placement().fold(1, |version, member| score(member.seed, version))
     }
 
     /// Whether the member `id` is a replica of the stream with this ring token, other than as a substitute.
@@ -137,7 +137,7 @@ impl RingView {
             best.offer(score(member.seed, key), member, self.config.zone_awareness);
         }
         let mut set: Members<'_> = best.members().collect();
-        let Some((owner, standbys)) = set.split_first_mut().filter(|_| self.has_few_sets) else { return set };
+        let Some((owner, standbys)) = set.split_first_mut() else { return set };
         let own = self.column_of(owner);
         let rank = own.iter().position(|&at| std::ptr::eq(&self.members[at], *owner)).unwrap_or_default();
         for (place, standby) in (1..).zip(&mut *standbys) {

@@ -100,8 +100,6 @@ export function saveForm(query, range) {
   );
   const save = async (/** @type {string} */ name) => {
     await change('POST', ['searches', name], query, input.checked ? kept : {});
-    if (input.checked && !(await load()).find((search) => search.name === name)?.range)
-      throw new Error('Saved without its time range, which the ruler is too old to keep.');
     opened = { name, query, range: input.checked ? kept : undefined };
   };
   const names = async () => (await load()).map(({ name }) => name);
