@@ -67,9 +67,8 @@ fn stream<'a, F: Dialect>(reader: &mut Reader<'a>, index: usize, body: &mut Push
     if reader.kind()? == Kind::Null {
         return reader.skip().map(drop);
     }
-    let path = format!("streams[{index}]");
     let (mut stream, mut unread) = (PushStream::default(), UnreadableEntries::default());
-    match reader.read_or_skip(|reader| members::<F>(reader, &path, &mut stream, &mut unread))? {
+    match reader.read_or_skip(|reader| members::<F>(reader, index, &mut stream, &mut unread))? {
         Ok(()) => {
             body.unread.append(unread);
             reader.allowance.push(&mut body.streams, stream)?;
@@ -77,7 +76,7 @@ fn stream<'a, F: Dialect>(reader: &mut Reader<'a>, index: usize, body: &mut Push
         // A stream without labels is dropped with all its entries.
         Err(unreadable) => {
             let entries = (stream.entries.len() as u64 + unread.entries).max(1);
-            body.unread.add(entries, || path, &unreadable);
+            body.unread.add(entries, || format!("streams[{index}]"), &unreadable);
         }
     }
     Ok(())
@@ -85,7 +84,7 @@ fn stream<'a, F: Dialect>(reader: &mut Reader<'a>, index: usize, body: &mut Push
 
 fn members<'a, F: Dialect>(
     reader: &mut Reader<'a>,
-    path: &str,
+    stream_index: usize,
     stream: &mut PushStream<'a>,
     unread: &mut UnreadableEntries,
 ) -> Result<(), PushBodyError> {
@@ -104,16 +103,17 @@ fn members<'a, F: Dialect>(
         if reader.kind()? == Kind::Null {
             return reader.skip().map(drop);
         }
+        let path = || format!("streams[{stream_index}].{}", F::ENTRIES);
         let mut index = 0;
         let list = reader.read_or_skip(|reader| {
             reader.items(|reader| {
                 index += 1;
-                entry::<F>(reader, || format!("{path}.{}[{}]", F::ENTRIES, index - 1), stream, unread)
+                entry::<F>(reader, || format!("{}[{}]", path(), index - 1), stream, unread)
             })
         })?;
         // The entries before the error are kept.
         if let Err(unreadable) = list {
-            unread.add(1, || format!("{path}.{}", F::ENTRIES), &unreadable);
+            unread.add(1, path, &unreadable);
         }
         Ok(())
     })?;

@@ -4,7 +4,7 @@
 //! any string content and preserves the spelling of numbers. A value of the wrong shape can be skipped, so that only
 //! that value is lost. The input is read in place, and each value is scanned a bounded number of times.
 
-use std::{borrow::Cow, fmt};
+use std::{borrow::Cow, fmt, ops::Range};
 
 use skald_model::json::{self, Dialect, InvalidEscape};
 
@@ -14,6 +14,8 @@ use super::{Allowance, BLOCK_BYTES, PushBodyError, unreadable::Unreadable};
 #[derive(Clone)]
 pub(super) struct Reader<'a> {
     bytes: &'a [u8],
+    /// The same bytes if all are valid UTF-8, and otherwise empty. One check is faster than one for each string.
+    valid: &'a str,
     at: usize,
     pub(super) allowance: &'a Allowance,
 }
@@ -46,10 +48,12 @@ impl<'a> Reader<'a> {
     /// Creates a reader at the first value of `bytes`.
     pub(super) fn new(bytes: &'a [u8], allowance: &'a Allowance) -> Self {
         // Some editors and PowerShell prepend a byte order mark.
-        Self { bytes, at: if bytes.starts_with(b"\xef\xbb\xbf") { 3 } else { 0 }, allowance }
+        let at = if bytes.starts_with(b"\xef\xbb\xbf") { 3 } else { 0 };
+        Self { bytes, valid: str::from_utf8(bytes).unwrap_or_default(), at, allowance }
     }
 
     /// The kind of the next value.
+    #[inline(always)]
     pub(super) fn kind(&mut self) -> Result<Kind, PushBodyError> {
         match self.peek() {
             Some(b'n') => Ok(Kind::Null),
@@ -67,7 +71,7 @@ impl<'a> Reader<'a> {
         &mut self,
         mut each: impl FnMut(&mut Self) -> Result<(), PushBodyError>,
     ) -> Result<(), PushBodyError> {
-        self.open(Kind::List)?;
+        self.open(b'[', Kind::List)?;
         while !self.take(b']') {
             self.allowance.check()?;
             each(self)?;
@@ -81,7 +85,7 @@ impl<'a> Reader<'a> {
         &mut self,
         mut each: impl FnMut(&mut Self, Cow<'a, str>) -> Result<(), PushBodyError>,
     ) -> Result<(), PushBodyError> {
-        self.open(Kind::Object)?;
+        self.open(b'{', Kind::Object)?;
         while !self.take(b'}') {
             self.allowance.check()?;
             let name = self.text()?;
@@ -95,17 +99,21 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a string.
+    #[inline(always)]
     pub(super) fn text(&mut self) -> Result<Cow<'a, str>, PushBodyError> {
         let (raw, escaped) = self.quoted()?;
-        if escaped { unescape(raw, self.allowance).map(Cow::Owned) } else { lossy(raw, self.allowance) }
+        if escaped { unescape(&self.bytes[raw], self.allowance).map(Cow::Owned) } else { self.text_in(raw) }
     }
 
     /// Reads any value as text. Strings are unescaped, and other values keep their spelling.
+    #[inline(always)]
     pub(super) fn any_text(&mut self) -> Result<Cow<'a, str>, PushBodyError> {
-        match self.kind()? {
-            Kind::Text => self.text(),
-            _ => lossy(self.skip()?, self.allowance),
+        if self.peek() == Some(b'"') {
+            return self.text();
         }
+        let start = self.at;
+        self.skip()?;
+        self.text_in(start..self.at)
     }
 
     /// Skips a value and returns its bytes. Inside arrays and objects, only brackets and strings are checked.
@@ -142,7 +150,15 @@ impl<'a> Reader<'a> {
 
     /// The text between the earlier cursor `start` and this one.
     pub(super) fn since(&self, start: &Self) -> Result<Cow<'a, str>, PushBodyError> {
-        lossy(&self.bytes[start.at..self.at], self.allowance)
+        self.text_in(start.at..self.at)
+    }
+
+    #[inline(always)]
+    fn text_in(&self, range: Range<usize>) -> Result<Cow<'a, str>, PushBodyError> {
+        match self.valid.get(range.clone()) {
+            Some(text) => Ok(Cow::Borrowed(text)),
+            None => lossy(&self.bytes[range], self.allowance),
+        }
     }
 
     /// Checks that only whitespace remains.
@@ -153,27 +169,34 @@ impl<'a> Reader<'a> {
         }
     }
 
+    #[inline(always)]
     fn peek(&mut self) -> Option<u8> {
         self.at = json::whitespace_end(self.bytes, self.at);
         self.bytes.get(self.at).copied()
     }
 
+    #[inline(always)]
     fn take(&mut self, byte: u8) -> bool {
         let is_next = self.peek() == Some(byte);
         self.at += usize::from(is_next);
         is_next
     }
 
-    /// Consumes the first byte of a value of the expected kind.
-    fn open(&mut self, expected: Kind) -> Result<(), PushBodyError> {
-        let kind = self.kind()?;
-        if kind != expected {
-            return Err(PushBodyError::invalid(format!("expected {expected}, found {kind}")));
-        }
-        self.at += 1;
-        Ok(())
+    /// Consumes the `first` byte of a value of the expected kind.
+    #[inline(always)]
+    fn open(&mut self, first: u8, expected: Kind) -> Result<(), PushBodyError> {
+        if self.take(first) { Ok(()) } else { Err(self.wrong_kind(expected)) }
     }
 
+    #[cold]
+    fn wrong_kind(&mut self, expected: Kind) -> PushBodyError {
+        match self.kind() {
+            Ok(kind) => PushBodyError::invalid(format!("expected {expected}, found {kind}")),
+            Err(error) => error,
+        }
+    }
+
+    #[cold]
     fn unexpected(&self, expected: &str) -> PushBodyError {
         let at = self.at;
         match self.bytes.get(at) {
@@ -182,14 +205,15 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads a string's raw content, and whether it contains escapes.
-    fn quoted(&mut self) -> Result<(&'a [u8], bool), PushBodyError> {
-        self.open(Kind::Text)?;
+    /// Skips a string. Returns the range of its content, and whether that contains escapes.
+    #[inline(always)]
+    fn quoted(&mut self) -> Result<(Range<usize>, bool), PushBodyError> {
+        self.open(b'"', Kind::Text)?;
         let Some(end) = json::string_end(self.bytes, self.at) else {
             self.at = self.bytes.len();
             return Err(self.unexpected("the end of a string"));
         };
-        let raw = &self.bytes[self.at..end.quote];
+        let raw = self.at..end.quote;
         self.at = end.quote + 1;
         Ok((raw, end.has_escapes))
     }

@@ -29,9 +29,6 @@ const EXAMPLE: &str = r#"{"resourceLogs":[{"scopeLogs":[{"logRecords":[…]}]}]}
 const SCOPES: [&str; 2] = ["scopeLogs", "scope_logs"];
 const RECORDS: [&str; 2] = ["logRecords", "log_records"];
 
-/// Limit on the repetitions of such a list in one object.
-const LISTS_MAX: usize = 1024;
-
 /// Parses all readable records.
 ///
 /// # Errors
@@ -74,20 +71,14 @@ fn resource_logs<'a>(
     index: usize,
     mapping: &mut Mapping<'a, '_>,
 ) -> Result<(), PushBodyError> {
-    let start = reader.clone();
-    let lists = reader.read_or_skip(|reader| {
-        let (resource, lists) = level(reader, "resource", SCOPES)?;
-        mapping.resource(resource.map_or(Ok(Scope::default()), description)?.attributes)?;
-        Ok(lists)
-    })?;
-    match lists {
-        Err(unreadable) => mapping.reject(count_records(start, &[SCOPES, RECORDS]), &[index], &unreadable),
-        Ok(lists) => lists.into_iter().for_each(|mut list| {
-            let read = each(&mut list, |reader, scope| scope_logs(reader, [index, scope], mapping));
-            end_of_list(read, &[index], mapping);
-        }),
-    }
-    Ok(())
+    level(
+        reader,
+        &[index],
+        ("resource", &[SCOPES, RECORDS]),
+        mapping,
+        |mapping, resource| mapping.resource(resource.attributes),
+        |reader, scope, mapping| scope_logs(reader, [index, scope], mapping),
+    )
 }
 
 fn scope_logs<'a>(
@@ -95,60 +86,78 @@ fn scope_logs<'a>(
     [resource, scope]: [usize; 2],
     mapping: &mut Mapping<'a, '_>,
 ) -> Result<(), PushBodyError> {
+    level(reader, &[resource, scope], ("scope", &[RECORDS]), mapping, Mapping::scope, |reader, index, mapping| {
+        if let Err(unreadable) = reader.read_or_skip(|reader| mapping.record(record(reader)?))? {
+            mapping.reject(1, &[resource, scope, index], &unreadable);
+        }
+        Ok(())
+    })
+}
+
+/// Reads the resource or scope at `indexes`. Passes its description to `begin`, and then each item of its list to `child`.
+/// `lists` has the names of that list and of those below it.
+fn level<'a, 'l>(
+    reader: &mut Reader<'a>,
+    indexes: &[usize],
+    (description_name, lists): (&str, &[[&str; 2]]),
+    mapping: &mut Mapping<'a, 'l>,
+    begin: impl Fn(&mut Mapping<'a, 'l>, Scope<'a>) -> Result<(), PushBodyError>,
+    child: impl Fn(&mut Reader<'a>, usize, &mut Mapping<'a, 'l>) -> Result<(), PushBodyError>,
+) -> Result<(), PushBodyError> {
     let start = reader.clone();
-    let lists = reader.read_or_skip(|reader| {
-        let (scope, lists) = level(reader, "scope", RECORDS)?;
-        mapping.scope(scope.map_or(Ok(Scope::default()), description)?)?;
-        Ok(lists)
-    })?;
-    match lists {
-        Err(unreadable) => mapping.reject(count_records(start, &[RECORDS]), &[resource, scope], &unreadable),
-        Ok(lists) => lists.into_iter().for_each(|mut list| {
-            let read = each(&mut list, |reader, index| {
-                if let Err(unreadable) = reader.read_or_skip(|reader| mapping.record(record(reader)?))? {
-                    mapping.reject(1, &[resource, scope, index], &unreadable);
+    let (mut described, mut has_list, mut unexpected) = (None, false, UnexpectedMembers::default());
+    let read = reader.read_or_skip(|reader| {
+        reader.members(|reader, name| {
+            if name == description_name && !has_list {
+                described = Some(description(reader)?);
+                return Ok(());
+            }
+            if !lists[0].contains(&&*name) {
+                if !["schemaUrl", "schema_url"].contains(&&*name) {
+                    unexpected.add(&name);
                 }
-                Ok(())
-            });
-            end_of_list(read, &[resource, scope], mapping);
-        }),
+                return reader.skip().map(drop);
+            }
+            if !has_list {
+                // Members may come in any order. Exporters write the description first, which saves a second pass.
+                begin(
+                    mapping,
+                    described.take().map_or_else(|| find_description(start.clone(), description_name), Ok)?,
+                )?;
+                has_list = true;
+            }
+            // An error between two items loses the rest of the list, since its items cannot be separated.
+            let list = reader.read_or_skip(|reader| each(reader, |reader, index| child(reader, index, mapping)))?;
+            if let Err(unreadable) = list {
+                mapping.reject(1, indexes, &Unreadable { bytes: 0, ..unreadable });
+            }
+            Ok(())
+        })?;
+        if !has_list && !unexpected.is_empty() {
+            return Err(PushBodyError::Invalid(unexpected.message(&format!("{:?}", lists[0][0]))));
+        }
+        Ok(())
+    })?;
+    match read {
+        Ok(()) => {}
+        // The records before the error are kept.
+        Err(unreadable) if has_list => mapping.reject(1, indexes, &Unreadable { bytes: 0, ..unreadable }),
+        Err(unreadable) => mapping.reject(count_records(start, lists), indexes, &unreadable),
     }
     Ok(())
 }
 
-/// Records an error between the items of a list. The rest of the list is lost, since its items cannot be separated.
-fn end_of_list(read: Result<(), PushBodyError>, indexes: &[usize], mapping: &mut Mapping<'_, '_>) {
-    if let Err(error) = read {
-        mapping.reject(1, indexes, &Unreadable { error, bytes: 0 });
-    }
-}
-
-/// Finds a resource's or scope's description and its lists of children. Members may come in any order, but the
-/// description must be read first.
-fn level<'a>(
-    reader: &mut Reader<'a>,
-    description_name: &str,
-    list: [&str; 2],
-) -> Result<(Option<Reader<'a>>, Vec<Reader<'a>>), PushBodyError> {
-    let (mut description, mut lists, mut unexpected) = (None, Vec::new(), UnexpectedMembers::default());
-    reader.members(|reader, name| {
-        match &*name {
-            name if name == description_name => description = Some(reader.clone()),
-            name if list.contains(&name) && lists.len() == LISTS_MAX => {
-                return Err(PushBodyError::invalid(format!(
-                    "{name:?} occurs more than {LISTS_MAX} times in one object"
-                )));
-            }
-            name if list.contains(&name) => lists.push(reader.clone()),
-            "schemaUrl" | "schema_url" => {}
-            name => unexpected.add(name),
+/// Reads the description `name` of the resource or scope at `reader`, or returns an empty one.
+fn find_description<'a>(mut reader: Reader<'a>, name: &str) -> Result<Scope<'a>, PushBodyError> {
+    let mut found = Scope::default();
+    reader.members(|reader, member| {
+        if member == name {
+            found = description(reader)?;
+            return Ok(());
         }
         reader.skip().map(drop)
     })?;
-    match lists.is_empty() && !unexpected.is_empty() {
-        true => Err(PushBodyError::Invalid(unexpected.message(&format!("{:?}", list[0])))),
-        false => Ok((description, lists)),
-    }
+    Ok(found)
 }
 
 /// Counts the records below an object. Returns at least one.

@@ -18,13 +18,13 @@ use crate::push::{
 };
 
 /// Reads a scope, or a resource, which has a subset of a scope's members.
-pub(super) fn description(mut reader: Reader<'_>) -> Result<Scope<'_>, PushBodyError> {
+pub(super) fn description<'a>(reader: &mut Reader<'a>) -> Result<Scope<'a>, PushBodyError> {
     let mut out = Scope::default();
     if reader.kind()? != Kind::Object {
-        out.attributes = attributes(&mut reader, 0)?;
+        out.attributes = attributes(reader, 0)?;
         return Ok(out);
     }
-    members(&mut reader, |reader, name| {
+    members(reader, |reader, name| {
         match name {
             "name" => out.name = reader.any_text()?,
             "version" => out.version = reader.any_text()?,
