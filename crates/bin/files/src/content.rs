@@ -4,6 +4,7 @@ use std::{
     cell::Cell,
     fs::File,
     io::{self, BufReader, Cursor, Read, Seek, SeekFrom},
+    ops::ControlFlow,
     os::{
         fd::AsFd,
         unix::fs::{FileExt, MetadataExt},
@@ -12,11 +13,12 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
+use encoding_rs::{UTF_16BE, UTF_16LE};
 use skald_model::Timestamp;
 
 use crate::{
     archives::{self, Member},
-    charset::{Charset, Detecting, Given},
+    charset::{ByLine, Charset},
     decode::Decoded,
     encoding::{Archive, CodePage, Decompressed, ZIP_MARK},
     events::{Emit, Event, LogFile, Reason},
@@ -49,7 +51,7 @@ pub(crate) struct Content<'a> {
     pub(crate) options: &'a EntryOptions,
     pub(crate) excluded: &'a [Exclude],
     pub(crate) writers: &'a Writers,
-    /// Leaves out the files that would be garbled, unless they are arguments.
+    /// Leaves out the files with ambiguous dates, unless they are arguments.
     pub(crate) holds_back: bool,
 }
 
@@ -94,6 +96,16 @@ impl Content<'_> {
             emit(event)
         };
         if is_zip { self.read_zip(&file, input, emit) } else { self.read(file, &mut input, emit) }
+    }
+
+    /// Reads a file until `visit` breaks. Errors end the events too, and are not reported.
+    pub(crate) fn read_until(&self, path: &Path, mut visit: impl FnMut(Event) -> ControlFlow<()>) {
+        let mut is_wanted = true;
+        let _ = self.read_path(path, false, &mut 0, &mut |event| {
+            is_wanted = is_wanted && visit(event).is_continue();
+            ensure!(is_wanted, "the events have no receiver");
+            Ok(())
+        });
     }
 
     pub(crate) fn read(&self, file: LogFile, input: &mut dyn Read, emit: Emit<'_>) -> Result<()> {
@@ -168,14 +180,11 @@ impl Content<'_> {
         if let Some(reason) = ambiguous.as_ref().filter(|_| file.is_verbatim && self.options.asks_for_times()) {
             anyhow::bail!("{reason}");
         }
-        let holds_back = self.holds_back && !file.is_named;
-        if holds_back && !is_pipe {
-            if charset.get().is_none() {
-                io::copy(&mut text.replay(), &mut io::sink())?;
-            }
-            if let Some(reason) = unknown_encoding(charset.get()).or(ambiguous) {
-                return emit(Event::left_out(&file.name, reason));
-            }
+        if let Some(reason) = ambiguous
+            && self.holds_back
+            && !file.is_named
+        {
+            return emit(Event::left_out(&file.name, reason));
         }
         self.split(file, text.into_reader(), &charset, emit)
     }
@@ -193,19 +202,22 @@ impl Content<'_> {
         let text = content.text()?;
         file.formats = text.formats;
         let is_pipe = file.modified.is_none();
-        let forced = self.code_page.filter(|given| is_pipe || file.is_verbatim || !given.is_ascii_compatible());
-        Ok(match text.encoding.or(forced) {
+        // UTF-16 cannot be cut into lines before it is decoded.
+        let utf16 = self.code_page.filter(|given| [UTF_16LE, UTF_16BE].contains(given));
+        Ok(match text.encoding.or(utf16) {
             Some(encoding) => {
                 charset.set(Some(Charset::Known(encoding)));
                 Decoded::boxed(text.bytes, encoding)
             }
+            None if self.code_page.is_some() && (is_pipe || file.is_verbatim) => {
+                Box::new(ByLine::new(text.bytes, self.code_page, charset))
+            }
             None if is_pipe => text.bytes,
             None => {
-                let given = self.code_page.map(|encoding| Given { encoding, is_for_file: file.is_named });
                 let mut input = Lookahead::new(text.bytes);
                 // Converting binary data would waste time, and break the lengths in a journal.
                 match records::detect_binary(&mut input, false) {
-                    Ok(None) => Box::new(Detecting { input: Box::new(input.into_reader()), given, charset }),
+                    Ok(None) => Box::new(ByLine::new(Box::new(input.into_reader()), self.code_page, charset)),
                     _ => Box::new(input.into_reader()),
                 }
             }
@@ -215,13 +227,9 @@ impl Content<'_> {
     fn split(&self, file: LogFile, text: impl Read, charset: &Cell<Option<Charset>>, emit: Emit<'_>) -> Result<()> {
         let (format, is_pipe, path) = (file.format, file.modified.is_none(), file.path.clone());
         let length = file.length.filter(|_| !matches!(format, Format::Json | Format::Journal));
-        let holds_back = self.holds_back && !file.is_named;
         emit(Event::Begin(file))?;
         let (mut reported, mut rest) = (None, Vec::new());
         let emit_chunk = &mut |chunk| {
-            if let Some(reason) = unknown_encoding(charset.get()).filter(|_| holds_back) {
-                anyhow::bail!("{reason}");
-            }
             if let Some(decided) = charset.get().filter(|decided| reported.replace(*decided).is_none()) {
                 emit(Event::Charset(decided))?;
             }
@@ -243,10 +251,6 @@ impl Content<'_> {
         }
         outcome
     }
-}
-
-fn unknown_encoding(charset: Option<Charset>) -> Option<Reason> {
-    if let Some(Charset::Unknown(guess)) = charset { Some(Reason::UnknownEncoding(guess.name())) } else { None }
 }
 
 /// Skips most of the hole at the start of a sparse file, which may have terabytes.

@@ -69,7 +69,7 @@ impl LogFile {
 pub enum Event {
     /// The records of this file follow.
     Begin(LogFile),
-    /// The encoding of the current file, once it is more than ASCII.
+    /// The encoding of the current file, once its first bytes or a line that is not UTF-8 have decided it.
     Charset(Charset),
     /// Records of the current file.
     Records(Chunk),
@@ -122,8 +122,6 @@ pub enum Reason {
     HiddenMember,
     /// A pattern of the user matches it.
     Excluded,
-    /// Its text would be garbled. This is the detector's guess.
-    UnknownEncoding(&'static str),
     /// Day and month cannot be told apart in this timestamp, nor in the others.
     AmbiguousDate(String),
     /// It is damaged, or cannot be opened.
@@ -133,7 +131,7 @@ pub enum Reason {
 impl Reason {
     /// Returns whether lines of a log are missing.
     pub fn is_failure(&self) -> bool {
-        matches!(self, Self::UnknownEncoding(_) | Self::AmbiguousDate(_) | Self::Unreadable(_))
+        matches!(self, Self::AmbiguousDate(_) | Self::Unreadable(_))
     }
 }
 
@@ -145,9 +143,6 @@ impl fmt::Display for Reason {
             Self::Hidden => f.write_str("it is hidden"),
             Self::HiddenMember => f.write_str("it is hidden; unpack it and name it"),
             Self::Excluded => f.write_str("it is excluded"),
-            Self::UnknownEncoding(guess) => {
-                write!(f, "its encoding is unclear; name it with --encoding, perhaps {guess}")
-            }
             Self::AmbiguousDate(text) => {
                 let [month, day] = [["%m", "%d"], ["%d", "%m"]].map(|order| strptime(text, order));
                 write!(f, "{text} is ambiguous; choose --time-format '{month}' or '{day}'")

@@ -13,11 +13,10 @@ mod outline;
 use std::{
     collections::HashMap,
     fs,
+    ops::ControlFlow,
     path::{Path, PathBuf},
     rc::Rc,
 };
-
-use anyhow::ensure;
 
 use crate::{
     assumption::Assumption,
@@ -235,31 +234,36 @@ enum Extent {
 
 fn read_outlines(content: Content<'_>, path: &Path, extent: Extent) -> HashMap<PathBuf, Rc<Outline>> {
     let mut outlines = HashMap::new();
+    let mut finish = |(mut entries, mut outline, path): (Entries, Outline, PathBuf)| {
+        entries.take_all().iter().for_each(|entry| outline.add(entry));
+        outline.is_dated = entries.is_dated();
+        outlines.insert(path, Rc::new(outline));
+    };
     let mut current = None;
-    let mut is_done = false;
     // Damage is reported when the file is pushed.
-    let _ = content.read_path(path, false, &mut 0, &mut |event| {
+    content.read_until(path, |event| {
         match (event, &mut current) {
+            // The path is an archive, and this is a member.
+            (Event::Begin(file), _) if extent != Extent::Members && file.path != path => return ControlFlow::Break(()),
             (Event::Begin(file), _) => {
-                is_done |= extent != Extent::Members && file.path != path;
                 current = Some((Entries::of_file(&file, content.options, 0), Outline::default(), file.path));
             }
             (Event::Records(chunk), Some((entries, outline, _))) => {
                 for record in chunk {
-                    entries.add(&record, 0)?;
+                    if entries.add(&record, 0).is_err() {
+                        return ControlFlow::Break(());
+                    }
                     entries.take_complete().iter().for_each(|entry| outline.add(entry));
-                    ensure!(extent != Extent::Start || outline.first().is_none(), "the start is read");
+                    if extent == Extent::Start && outline.first().is_some() {
+                        return ControlFlow::Break(());
+                    }
                 }
             }
-            (Event::End, Some((entries, outline, path))) => {
-                entries.take_all().iter().for_each(|entry| outline.add(entry));
-                outline.is_dated = entries.is_dated();
-                outlines.insert(path.clone(), Rc::new(std::mem::take(outline)));
-            }
+            (Event::End, _) => current.take().into_iter().for_each(&mut finish),
             _ => {}
         }
-        ensure!(!is_done, "it is an archive");
-        Ok(())
+        ControlFlow::Continue(())
     });
+    current.into_iter().for_each(finish);
     outlines
 }

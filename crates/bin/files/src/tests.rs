@@ -81,6 +81,7 @@ impl Read {
             }
             (Event::Records(chunk), Some((_, entries))) => chunk.iter().try_for_each(|line| entries.add(line, now))?,
             (Event::Unfinished(start), Some((_, entries))) => entries.drop_unfinished(&start),
+            (Event::Charset(charset), Some((_, entries))) => entries.set_charset(charset),
             (Event::End, Some((file, entries))) => {
                 for entry in entries.take_all() {
                     self.stored.insert((file.unrotated_path(), entry.timestamp, entry.text.clone()));

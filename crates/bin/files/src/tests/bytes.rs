@@ -5,7 +5,7 @@ use std::io::Write;
 use encoding_rs::{EUC_KR, GBK, ISO_2022_JP, SHIFT_JIS, UTF_8, WINDOWS_1251, WINDOWS_1252};
 
 use super::{Folder, Read, tar_of, zip_of};
-use crate::Reader;
+use crate::{Assumption, Reader, lines::LINE_BYTES_MAX};
 
 #[test]
 fn each_file_has_its_own_encoding() {
@@ -20,18 +20,44 @@ fn each_file_has_its_own_encoding() {
         (UTF_8, "주문 결제에 실패했습니다"),
     ] {
         let folder = Folder::of(&[("a", encoding.encode(&format!("{ascii}{line}\n")).0)]);
-        assert_eq!(folder.read("").texts().last(), Some(&line), "{encoding:?}");
+        let read = folder.read("");
+        assert_eq!(read.texts().last(), Some(&line), "{encoding:?}");
+        assert_eq!(read.assumptions.contains(&Assumption::Encoding(encoding.name())), encoding != UTF_8);
     }
 }
 
 #[test]
-fn text_that_would_be_garbled_waits_for_the_option() {
-    let folder = Folder::of(&[("a", &*EUC_KR.encode("실패\n").0), ("b", "성공\n".as_bytes())]);
-    let held = folder.read("");
-    assert!(held.texts() == ["성공"] && held.notes[0].contains("--encoding"), "{:?}", held.texts());
-    let reader = Reader { code_page: Some(EUC_KR), ..Reader::default() };
-    assert_eq!(folder.read_with(reader, "", &[]).texts(), ["실패", "성공"]);
-    assert_eq!(Folder::of(&[("a", b"up\nuser \xff\n")]).read("").texts(), ["up", "user \u{fffd}"]);
+fn the_option_replaces_the_guess_and_leaves_utf8_alone() {
+    for (encoding, word) in [(EUC_KR, "실패"), (ISO_2022_JP, "失敗"), (WINDOWS_1252, "é")] {
+        let mixed = [&*encoding.encode(word).0, "\n성공\n".as_bytes(), &*encoding.encode(word).0].concat();
+        let folder = Folder::of(&[("a", &*mixed), ("b", "성공\n".as_bytes())]);
+        let reader = |keeps_named_text| Reader { code_page: Some(encoding), keeps_named_text, ..Reader::default() };
+        let read = folder.read_with(reader(false), "", &[]);
+        assert_eq!(read.texts(), [word, "성공", word, "성공"]);
+        assert!(!read.assumptions.iter().any(|assumption| matches!(assumption, Assumption::Encoding(_))));
+        assert_eq!(folder.read_with(reader(true), "a", &[]).texts(), [word, "성공", word]);
+    }
+}
+
+#[test]
+fn a_bad_byte_changes_no_other_line_and_the_guess_is_named() {
+    let line = "주문 \x1b[31m결제\x1b(B\x1b[m";
+    for bad in [&b"user \xff"[..], &"실패".as_bytes()[..5]] {
+        let read = Folder::of(&[("a", [line.as_bytes(), bad, line.as_bytes()].join(&b'\n'))]).read("");
+        assert!(matches!(read.texts()[..], [first, _, last] if first == line && last == line), "{:?}", read.texts());
+        assert!(read.assumptions.iter().any(|assumption| matches!(assumption, Assumption::Encoding(_))));
+    }
+}
+
+#[test]
+fn a_long_line_of_json_is_not_cut_within_a_character() {
+    let record = format!(r#"{{"a":"{}"}}"#, "결".repeat(50_000));
+    let records = vec![&*record; LINE_BYTES_MAX / record.len() + 9];
+    // At least one of these shifts puts the limit within a character.
+    for shift in ["", " "] {
+        let read = Read::of("a", format!("[{shift}{}]", records.join(",")).as_bytes(), false);
+        assert!(read.texts() == records, "{:?}", read.notes);
+    }
 }
 
 #[test]
@@ -76,11 +102,13 @@ fn archives_are_read_and_checked_to_their_end() {
 
 #[test]
 fn lines_of_utf8_survive_in_a_code_page() {
-    // The last Ukrainian word is valid UTF-8 by chance.
-    for (encoding, text, later) in
-        [(WINDOWS_1252, "user José\n", "größe"), (WINDOWS_1251, "Не вдалося оплатити замовлення\n", "Заказ оплачен")]
-    {
-        let text = text.repeat(9) + if encoding == WINDOWS_1251 { "Ні\n" } else { "" };
+    for (encoding, text, later) in [
+        (WINDOWS_1252, "user José\n", "größe"),
+        (WINDOWS_1251, "Не вдалося оплатити замовлення\n", "Так"),
+        (SHIFT_JIS, "注文の支払いに失敗しました\n", "成功"),
+        (ISO_2022_JP, "注文の支払いに失敗しました\n", "成功"),
+    ] {
+        let text = text.repeat(9);
         let folder = Folder::of(&[("a", [&*encoding.encode(&text).0, later.as_bytes()].concat())]);
         assert_eq!(folder.read("").texts().join("\n"), text + later);
     }

@@ -16,10 +16,10 @@ Times without a zone are read in the local one, or in that of --timezone, such a
 'timestamp [UTC]' overrides the option. In the hour that repeats when daylight saving time ends, lines keep their \
 order.
 
-Encodings: Detection begins at the first byte beyond ASCII. If an unclear encoding shows only after 8 MiB, the push \
-of that file stops there. In a single-byte code page, lines that are clearly UTF-8 stay as they are. --encoding \
-takes the names of the WHATWG Encoding Standard. Bytes that cannot be decoded become U+FFFD, with a warning. Runs of \
-zero bytes, as after copytruncate, are removed.
+Encodings: A line that is valid UTF-8 stays as it is. The other lines of a file share one encoding, which is guessed \
+from the first of them unless --encoding names it. A guess from a few words may be wrong, so the summary names it. \
+--encoding takes the names of the WHATWG Encoding Standard. Bytes that cannot be decoded become U+FFFD, with a \
+warning. Runs of zero bytes, as after copytruncate, are removed.
 
 Timestamps: Dates within messages are ignored. A plausible timestamp in another format is accepted at the start of a \
 line, since several programs may write to one file. A fraction and an offset may follow --time-format. A line \
@@ -40,7 +40,7 @@ Archives: A zip within an archive or a pipe may have up to 256 MiB. In hidden fo
 or logs are read, such as .pm2/logs. A corrupt archive is sent up to the corruption. Files that are compressed \
 twice, V7 tars, and zstd with a window above 128 MiB are not unpacked. Unpack the last with 'zstd -d --long=31'.
 
-Skipped files: Pipes and devices in a folder are skipped. A file with an unclear encoding or date order is sent, \
+Skipped files: Pipes and devices in a folder are skipped. A file with an unclear date order is sent, \
 with a warning, only if you name it. The exit status is 1 if nothing is sent because an argument is binary or an \
 archive's members are hidden.
 
@@ -73,7 +73,7 @@ pub(crate) struct PushArgs {
     /// Leave out the files and folders that match this pattern, such as '*.py' or proc, also in archives; repeatable
     #[arg(long, value_name = "PATTERN")]
     pub(crate) exclude: Vec<Exclude>,
-    /// Encoding of files that are not UTF-8, such as windows-1252, cp949, gbk or shift_jis [default: detected]
+    /// Encoding of lines that are not UTF-8, such as windows-1252, cp949, gbk or shift_jis [default: detected]
     #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
     pub(crate) encoding: Option<CodePage>,
     /// With --labels: read timestamps from the lines instead of using the current time

@@ -179,7 +179,7 @@ async fn code_pages_times_and_stack_traces() {
         ("--encoding=1252", "\u{feff}Köln".as_bytes(), 0, &["Köln"], "byte order mark"),
         ("--encoding=gbk", b"a\xff", 0, &["a\u{fffd}"], "line 1 is not GBK"),
         ("--encoding=cp850", b"", 2, &[], "iconv -f cp850"),
-        ("--quiet", b"a\nb \xff", 0, &["a", "b \u{fffd}"], "line 2 is not UTF-8"),
+        ("--encoding=utf-8", b"a\nb \xff", 0, &["a", "b \u{fffd}"], "line 2 is not UTF-8"),
         ("-", b"a\nK\xf6ln", 0, &["a", "Köln"], "encoding detected: stdin (windows-1252)"),
         ("--quiet", b"a\rb\r", 0, &["a\rb\r"], "CR alone"),
         (

@@ -173,7 +173,6 @@ impl Summary {
             Reason::Excluded => return skip("excluded"),
             Reason::NoLog(sentence) => (sentence, 1),
             Reason::HiddenMember => ("hidden", 1),
-            Reason::UnknownEncoding(_) => ("encoding", 1),
             Reason::AmbiguousDate(_) => ("date", 1),
             Reason::Unreadable(_) => ("unreadable", UNREADABLE_MAX),
         };
