@@ -14,7 +14,6 @@ mod content_encoding;
 mod fields;
 mod json;
 mod json_legacy;
-mod json_lenient;
 mod json_object;
 mod label_text;
 #[cfg(test)]

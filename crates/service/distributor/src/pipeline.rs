@@ -74,7 +74,7 @@ impl Pipeline {
     ) -> Result<T, PushError> {
         let limits = self.limits.for_tenant(&sender.tenant);
         let this = Arc::clone(self);
-        let memory = Arc::new(Allowance::new(memory, self.advance_max));
+        let memory = Arc::new(Allowance::new(memory));
         let _cancel = CancelOnDrop(Arc::clone(&memory));
         let decoding = blocking(move || {
             let _core = this.workers.begin_push();

@@ -26,7 +26,6 @@ pub(super) const SHORT_LIST_MAX: usize = 8192;
 pub struct Allowance {
     /// `None` if there is no limit.
     share: Option<Share>,
-    optional_max: usize,
     used: AtomicUsize,
     /// The total up to which the share need not be asked.
     granted: AtomicUsize,
@@ -34,11 +33,10 @@ pub struct Allowance {
 }
 
 impl Allowance {
-    /// Creates an allowance that reserves in `share`, beginning with the bytes that it holds already. A parser may
-    /// take up to `optional_max` bytes that only make it faster.
-    pub fn new(share: Share, optional_max: usize) -> Self {
+    /// Creates an allowance that reserves in `share`, beginning with the bytes that it holds already.
+    pub fn new(share: Share) -> Self {
         let granted = share.reserved() as usize;
-        Self { optional_max, ..Self::with(Some(share), granted) }
+        Self::with(Some(share), granted)
     }
 
     /// The allowance for input whose size is bounded in another way.
@@ -48,13 +46,7 @@ impl Allowance {
     }
 
     const fn with(share: Option<Share>, granted: usize) -> Self {
-        Self {
-            share,
-            optional_max: 0,
-            used: AtomicUsize::new(0),
-            granted: AtomicUsize::new(granted),
-            failure: OnceLock::new(),
-        }
+        Self { share, used: AtomicUsize::new(0), granted: AtomicUsize::new(granted), failure: OnceLock::new() }
     }
 
     /// Reserves `bytes` more.
@@ -78,18 +70,6 @@ impl Allowance {
             Ok(()) => self.granted.store(bytes, Relaxed),
             Err(shortage) => _ = self.failure.set(PushBodyError::Memory(shortage)),
         }
-    }
-
-    /// Reserves `bytes` of optional memory if they are free. A refusal is no failure.
-    pub(super) fn reserve_if_free(&self, bytes: usize) -> bool {
-        let Some(share) = &self.share else { return true };
-        let used = self.used().saturating_add(bytes);
-        let is_free = bytes <= self.optional_max && share.hold_if_free(used as u64);
-        if is_free {
-            self.used.store(used, Relaxed);
-            self.granted.store(used, Relaxed);
-        }
-        is_free
     }
 
     /// Appends `item` to `list`, whose places must all have come from this allowance.

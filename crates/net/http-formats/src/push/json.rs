@@ -1,286 +1,253 @@
 //! The JSON push body: `{"streams":[{"stream":{..},"values":[["<ns>","<line>",{..}]]}]}`.
 //!
-//! This is the fast path for well-formed bodies, which nearly all are. On any error, the body is parsed again by
-//! [`json_lenient`], which produces the client's error messages.
+//! The current and the legacy endpoint have the same structure with different names. An invalid value drops its entry,
+//! or its stream if it is in the labels. [`PushBody::unread`] reports these to the client.
 
-use std::{borrow::Cow, fmt, marker::PhantomData};
+use std::{borrow::Cow, collections::BTreeMap};
 
-use serde::{
-    Deserialize,
-    de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor},
-};
-use serde_json::value::RawValue;
 use skald_model::Timestamp;
 
-use super::{Allowance, Pair, PushBody, PushBodyError, PushEntry, PushStream, json_lenient};
+use super::{
+    Allowance, Pair, PushBody, PushBodyError, PushEntry, PushStream, UnreadableEntries,
+    reader::{Kind, Reader},
+    unexpected::{UnexpectedMembers, truncated},
+};
 
-/// Limit on the memory of [`strict`] for each byte of a body. Streams with one empty line come closest.
-const EXPANSION_MAX: usize = 16;
+/// The parts that differ between the two endpoints' formats.
+pub(super) trait Dialect {
+    /// Names of a stream's members.
+    const LABELS: &'static str;
+    const ENTRIES: &'static str;
+    /// An example body for error messages.
+    const EXAMPLE: &'static str;
 
-/// Streams with more labels are left to the lenient parser, since sorting them could exceed that limit.
-const LABELS_MAX: usize = 256;
+    fn labels<'a>(reader: &mut Reader<'a>) -> Result<Vec<Pair<'a>>, PushBodyError>;
 
-/// Streams of Kubernetes have up to about this many labels.
-const USUAL_LABELS: usize = 12;
+    /// Reads an entry and its metadata into `stream`.
+    fn entry<'a>(reader: &mut Reader<'a>, stream: &mut PushStream<'a>) -> Result<(), PushBodyError>;
+}
 
-pub(super) fn parse<'a>(bytes: &'a [u8], allowance: &'a Allowance) -> Result<PushBody<'a>, PushBodyError> {
-    match try_strict(EXPANSION_MAX * bytes.len(), allowance, || strict(bytes).ok()) {
-        Some(body) => Ok(body),
-        None => json_lenient::parse::<json_lenient::V1>(bytes, allowance),
+/// Parses all readable entries.
+///
+/// # Errors
+/// If the body is not JSON, or has no `streams`.
+pub(super) fn parse<'a, F: Dialect>(bytes: &'a [u8], allowance: &'a Allowance) -> Result<PushBody<'a>, PushBodyError> {
+    let nothing = |found_text: String| PushBodyError::NothingFound(format!("no streams to ingest: {found_text}"));
+    let mut reader = Reader::new(bytes, allowance);
+    let kind = reader.kind()?;
+    if kind != Kind::Object {
+        return Err(nothing(format!("expected {}, found {kind}", F::EXAMPLE)));
+    }
+    let (mut body, mut unexpected, mut found) = (PushBody::default(), UnexpectedMembers::default(), false);
+    reader.members(|reader, name| {
+        if name != "streams" {
+            unexpected.add(&name);
+            return reader.skip().map(drop);
+        }
+        found = true;
+        let mut index = 0;
+        match reader.kind()? {
+            Kind::Null => reader.skip().map(drop),
+            Kind::List => reader.items(|reader| {
+                index += 1;
+                stream::<F>(reader, index - 1, &mut body)
+            }),
+            kind => Err(nothing(format!("\"streams\" must be an array, as in {}, and is {kind}", F::EXAMPLE))),
+        }
+    })?;
+    reader.end()?;
+    match found {
+        true => Ok(body),
+        false => Err(nothing(unexpected.message(F::EXAMPLE))),
     }
 }
 
-/// Runs a strict parser if the `bytes_max` of its worst case are free. Unlike the lenient ones, it cannot reserve memory
-/// as it goes.
-pub(super) fn try_strict<'a>(
-    bytes_max: usize,
-    allowance: &Allowance,
-    parse: impl FnOnce() -> Option<PushBody<'a>>,
-) -> Option<PushBody<'a>> {
-    let before = allowance.used();
-    if !allowance.reserve_if_free(bytes_max) {
-        return None;
+/// Reads a stream into `body`, or records the failure.
+fn stream<'a, F: Dialect>(reader: &mut Reader<'a>, index: usize, body: &mut PushBody<'a>) -> Result<(), PushBodyError> {
+    if reader.kind()? == Kind::Null {
+        return reader.skip().map(drop);
     }
-    let body = parse();
-    let streams = body.iter().flat_map(|body| &body.streams);
-    allowance.settle(before + streams.map(PushStream::bytes).sum::<usize>());
-    body
+    let (mut stream, mut unread) = (PushStream::default(), UnreadableEntries::default());
+    match reader.read_or_skip(|reader| members::<F>(reader, index, &mut stream, &mut unread))? {
+        Ok(()) => {
+            body.unread.append(unread);
+            reader.allowance.push(&mut body.streams, stream)?;
+        }
+        // A stream without labels is dropped with all its entries.
+        Err(unreadable) => {
+            let entries = (stream.entries.len() as u64 + unread.entries).max(1);
+            body.unread.add(entries, || format!("streams[{index}]"), &unreadable);
+        }
+    }
+    Ok(())
 }
 
-/// Parses a well-formed body.
-fn strict(bytes: &[u8]) -> serde_json::Result<PushBody<'_>> {
-    #[derive(Deserialize)]
-    struct Body<'a> {
-        #[serde(borrow)]
-        streams: Vec<Option<Stream<'a>>>,
+fn members<'a, F: Dialect>(
+    reader: &mut Reader<'a>,
+    stream_index: usize,
+    stream: &mut PushStream<'a>,
+    unread: &mut UnreadableEntries,
+) -> Result<(), PushBodyError> {
+    let (mut unexpected, mut found, mut labels) = (UnexpectedMembers::default(), false, None);
+    reader.members(|reader, name| {
+        if name == F::LABELS {
+            // Defer an error in the labels, so that the entries after them are still counted.
+            labels = Some(reader.read_or_skip(F::labels)?.map_err(|unreadable| unreadable.error));
+            return Ok(());
+        }
+        if name != F::ENTRIES {
+            unexpected.add(&name);
+            return reader.skip().map(drop);
+        }
+        found = true;
+        if reader.kind()? == Kind::Null {
+            return reader.skip().map(drop);
+        }
+        let path = || format!("streams[{stream_index}].{}", F::ENTRIES);
+        let mut index = 0;
+        let list = reader.read_or_skip(|reader| {
+            reader.items(|reader| {
+                index += 1;
+                entry::<F>(reader, || format!("{}[{}]", path(), index - 1), stream, unread)
+            })
+        })?;
+        // The entries before the error are kept.
+        if let Err(unreadable) = list {
+            unread.add(1, path, &unreadable);
+        }
+        Ok(())
+    })?;
+    if !found || (labels.is_none() && !unexpected.is_empty()) {
+        return Err(PushBodyError::Invalid(unexpected.message(&format!("{:?} and {:?}", F::LABELS, F::ENTRIES))));
     }
-    // Checking the whole text once is faster than checking each string.
-    let text = str::from_utf8(bytes).map_err(<serde_json::Error as de::Error>::custom)?;
-    let body: Body<'_> = serde_json::from_str(text)?;
-    let streams = body.streams.into_iter().flatten().map(|s| s.0).collect();
-    Ok(PushBody { streams, ..PushBody::default() })
+    stream.labels = labels.unwrap_or(Ok(Vec::new()))?;
+    Ok(())
 }
 
-/// A string that borrows from the body unless it holds escapes.
-#[derive(Deserialize)]
-pub(super) struct Text<'a>(#[serde(borrow)] pub(super) Cow<'a, str>);
+/// Reads an entry into `stream`, or records the failure.
+fn entry<'a, F: Dialect>(
+    reader: &mut Reader<'a>,
+    path: impl FnOnce() -> String,
+    stream: &mut PushStream<'a>,
+    unread: &mut UnreadableEntries,
+) -> Result<(), PushBodyError> {
+    if reader.kind()? == Kind::Null {
+        return reader.skip().map(drop);
+    }
+    let metadata = stream.metadata.len();
+    if let Err(unreadable) = reader.read_or_skip(|reader| F::entry(reader, stream))? {
+        stream.metadata.truncate(metadata);
+        unread.add(1, path, &unreadable);
+    }
+    Ok(())
+}
 
-struct Stream<'a>(PushStream<'a>);
+/// `/loki/api/v1/push`.
+pub(super) struct V1;
 
-impl<'de: 'a, 'a> Deserialize<'de> for Stream<'a> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Fields<'a>(PhantomData<&'a ()>);
+impl Dialect for V1 {
+    const LABELS: &'static str = "stream";
+    const ENTRIES: &'static str = "values";
+    const EXAMPLE: &'static str = r#"{"streams":[{"stream":{"app":"x"},"values":[["<Unix nanoseconds>","<line>"]]}]}"#;
 
-        impl<'de: 'a, 'a> Visitor<'de> for Fields<'a> {
-            type Value = PushStream<'a>;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a stream with \"stream\" and \"values\"")
+    /// Values that are not strings are taken as their JSON text, because scripts send numbers. The last value of a repeated
+    /// name wins, because Fluent Bit maps `a-b` and `a.b` to the same name.
+    fn labels<'a>(reader: &mut Reader<'a>) -> Result<Vec<Pair<'a>>, PushBodyError> {
+        match reader.kind()? {
+            Kind::Null => reader.skip().map(|_| Vec::new()),
+            Kind::Object => {
+                let mut labels = BTreeMap::new();
+                reader.members(|reader, name| {
+                    // A pair is in the map, whose nodes are half full, and then in the list.
+                    reader.allowance.reserve(3 * size_of::<Pair<'_>>())?;
+                    labels.insert(name, reader.any_text()?);
+                    Ok(())
+                })?;
+                Ok(labels.into_iter().collect())
             }
+            kind => Err(PushBodyError::invalid(format!("the labels in \"stream\" must be an object, and are {kind}"))),
+        }
+    }
 
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-                let mut stream = PushStream::default();
-                let (mut named, mut filled) = (false, false);
-                while let Some(Text(key)) = map.next_key()? {
-                    match &*key {
-                        "stream" => {
-                            stream.labels = map.next_value::<Option<Labels<'a>>>()?.unwrap_or_default().0;
-                            named = true;
-                        }
-                        "values" => {
-                            map.next_value_seed(Values(&mut stream))?;
-                            filled = true;
-                        }
-                        _ => drop(map.next_value::<IgnoredAny>()?),
-                    }
-                }
-                if named && filled { Ok(stream) } else { Err(de::Error::missing_field("stream or values")) }
+    fn entry<'a>(reader: &mut Reader<'a>, stream: &mut PushStream<'a>) -> Result<(), PushBodyError> {
+        let kind = reader.kind()?;
+        if kind != Kind::List {
+            return Err(PushBodyError::invalid(format!(
+                "an entry must be an array [\"<Unix nanoseconds>\", \"<line>\", {{optional metadata}}], and is {kind}"
+            )));
+        }
+        let start = stream.metadata.len() as u32;
+        let (mut timestamp, mut line, mut item) = (None, None, 0);
+        reader.items(|reader| {
+            item += 1;
+            match item {
+                1 => timestamp = Some(nanoseconds(reader)?),
+                2 if reader.kind()? != Kind::Null => line = Some(reader.any_text()?),
+                3 => metadata(reader, &mut stream.metadata)?,
+                _ => drop(reader.skip()?),
             }
-        }
-
-        deserializer.deserialize_map(Fields(PhantomData)).map(Stream)
+            Ok(())
+        })?;
+        let timestamp = timestamp.ok_or_else(|| PushBodyError::invalid("entry without timestamp"))?;
+        let line = into_bytes(line.ok_or_else(|| PushBodyError::invalid("entry without line"))?);
+        let metadata = start..stream.metadata.len() as u32;
+        reader.allowance.push(&mut stream.entries, PushEntry { timestamp, line, metadata, shared: 0..0 })
     }
 }
 
-/// A stream's labels. Non-string values are taken as their JSON text, because scripts send numbers. The last value of a
-/// repeated name wins, because Fluent Bit maps `a-b` and `a.b` to the same name.
-#[derive(Default)]
-struct Labels<'a>(Vec<Pair<'a>>);
+/// Reads a timestamp, which must be a string of nanoseconds. Other values are usually in another unit.
+fn nanoseconds(reader: &mut Reader<'_>) -> Result<Timestamp, PushBodyError> {
+    let kind = reader.kind()?;
+    let text = reader.any_text()?;
+    if let (Kind::Text, Ok(nanos)) = (kind, text.parse()) {
+        return Ok(Timestamp(nanos));
+    }
+    let text = truncated(&text);
+    let text = if kind == Kind::Text { format!("{text:?}") } else { text };
+    Err(PushBodyError::invalid(format!(
+        "timestamp {text} is not a string of Unix nanoseconds, such as \"1700000000000000000\""
+    )))
+}
 
-impl<'de: 'a, 'a> Deserialize<'de> for Labels<'a> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(Labels::default())
+fn metadata<'a>(reader: &mut Reader<'a>, out: &mut Vec<Pair<'a>>) -> Result<(), PushBodyError> {
+    match reader.kind()? {
+        Kind::Null => reader.skip().map(drop),
+        Kind::Object => reader.members(|reader, name| {
+            let value = reader.any_text()?;
+            reader.allowance.push(out, (name, value))
+        }),
+        kind => Err(PushBodyError::invalid(format!("structured metadata must be an object, and is {kind}"))),
     }
 }
 
-impl<'de: 'a, 'a> Visitor<'de> for Labels<'a> {
-    type Value = Self;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object of labels")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self, A::Error> {
-        let Self(mut pairs) = self;
-        pairs.reserve_exact(USUAL_LABELS);
-        while let Some((Text(name), value)) = map.next_entry::<Text<'a>, &'a RawValue>()? {
-            let value = value.get();
-            let value = match value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
-                Some(content) if has_escape(content) => {
-                    serde_json::from_str::<Text<'a>>(value).map_err(de::Error::custom)?.0
-                }
-                content => Cow::Borrowed(content.unwrap_or(value)),
-            };
-            pairs.push((name, value));
-            if pairs.len() > LABELS_MAX {
-                return Err(de::Error::custom("too many labels"));
-            }
-        }
-        // The sort is stable, so the last value of a name then comes first, and stays.
-        pairs.reverse();
-        // Most names differ in their first byte, which is compared without a call.
-        pairs.sort_by(|(a, _), (b, _)| a.as_bytes().first().cmp(&b.as_bytes().first()).then_with(|| a.cmp(b)));
-        pairs.dedup_by(|a, b| a.0 == b.0);
-        pairs.shrink_to_fit();
-        Ok(Self(pairs))
-    }
-}
-
-/// Unlike a search, this has no branches, and so is faster for short texts.
-fn has_escape(text: &str) -> bool {
-    text.bytes().fold(false, |found, byte| found | (byte == b'\\'))
-}
-
-/// Appends the pairs of an object whose values are strings.
-struct PairsInto<'v, 'a>(&'v mut Vec<Pair<'a>>);
-
-impl<'de: 'a, 'a> Visitor<'de> for PairsInto<'_, 'a> {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object of strings")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-        while let Some((Text(name), Text(value))) = map.next_entry::<Text<'a>, Text<'a>>()? {
-            self.0.push((name, value));
-        }
-        Ok(())
-    }
-}
-
-impl<'de: 'a, 'a> DeserializeSeed<'de> for PairsInto<'_, 'a> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_map(self)
-    }
-}
-
-/// The array of entries. `null` is skipped, both for the array and for an entry.
-struct Values<'v, 'a>(&'v mut PushStream<'a>);
-
-impl<'de: 'a, 'a> DeserializeSeed<'de> for Values<'_, 'a> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_option(self)
-    }
-}
-
-impl<'de: 'a, 'a> Visitor<'de> for Values<'_, 'a> {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an array of entries")
-    }
-
-    fn visit_none<E: de::Error>(self) -> Result<(), E> {
-        Ok(())
-    }
-
-    fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_seq(self)
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<(), A::Error> {
-        while seq.next_element_seed(Entry(self.0))?.is_some() {}
-        Ok(())
-    }
-}
-
-/// `["<ns>", "<line>"]` or `["<ns>", "<line>", {..}]`.
-struct Entry<'v, 'a>(&'v mut PushStream<'a>);
-
-impl<'de: 'a, 'a> DeserializeSeed<'de> for Entry<'_, 'a> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_option(self)
-    }
-}
-
-impl<'de: 'a, 'a> Visitor<'de> for Entry<'_, 'a> {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an entry: [\"<unix nanoseconds>\", \"<line>\", {optional metadata}]")
-    }
-
-    fn visit_none<E: de::Error>(self) -> Result<(), E> {
-        Ok(())
-    }
-
-    fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_seq(self)
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<(), A::Error> {
-        let missing = || de::Error::invalid_length(0, &self);
-        let Text(time) = seq.next_element::<Text<'a>>()?.ok_or_else(missing)?;
-        let nanos = time.parse().map_err(|_| de::Error::custom("timestamp"))?;
-        let Text(line) = seq.next_element::<Text<'a>>()?.ok_or_else(missing)?;
-        let start = self.0.metadata.len() as u32;
-        if seq.next_element_seed(OptionalPairs(&mut self.0.metadata))?.is_some() {
-            while seq.next_element::<IgnoredAny>()?.is_some() {}
-        }
-        let line = json_lenient::into_bytes(line);
-        let metadata = start..self.0.metadata.len() as u32;
-        self.0.entries.push(PushEntry { timestamp: Timestamp(nanos), line, metadata, shared: 0..0 });
-        Ok(())
-    }
-}
-
-/// An object of strings, or `null`.
-struct OptionalPairs<'v, 'a>(&'v mut Vec<Pair<'a>>);
-
-impl<'de: 'a, 'a> DeserializeSeed<'de> for OptionalPairs<'_, 'a> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_option(self)
-    }
-}
-
-impl<'de: 'a, 'a> Visitor<'de> for OptionalPairs<'_, 'a> {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object of strings as structured metadata")
-    }
-
-    fn visit_none<E: de::Error>(self) -> Result<(), E> {
-        Ok(())
-    }
-
-    fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        PairsInto(self.0).deserialize(deserializer)
+/// Converts a line to bytes without copying.
+pub(super) fn into_bytes(line: Cow<'_, str>) -> Cow<'_, [u8]> {
+    match line {
+        Cow::Borrowed(text) => Cow::Borrowed(text.as_bytes()),
+        Cow::Owned(text) => Cow::Owned(text.into_bytes()),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// The accepted entries of a body, and the message for the client.
+    fn outcome(text: &[u8]) -> (String, String) {
+        let body = match parse::<V1>(text, Allowance::unlimited()) {
+            Ok(body) => body,
+            Err(error) => return (String::new(), error.to_string()),
+        };
+        let mut out = Vec::new();
+        for stream in &body.streams {
+            out.extend(stream.labels.iter().map(|(n, v)| format!("{n}={v}")));
+            for entry in &stream.entries {
+                let metadata = stream.metadata_of(entry).map(|(n, v)| format!(" {n}={v}")).collect::<String>();
+                out.push(format!("{}:{}{metadata}", entry.timestamp.0, String::from_utf8_lossy(&entry.line)));
+            }
+        }
+        (out.join("; "), body.unread.to_string())
+    }
 
     fn shape(body: PushBody<'_>) -> String {
         let stream = |s: &PushStream<'_>| {
@@ -309,31 +276,97 @@ mod tests {
             (r#"{"streams":[]}"#, ""),
         ];
         for (text, expect) in cases {
-            assert_eq!(shape(strict(text.as_bytes()).expect(text)), expect, "{text}");
-            let lenient = json_lenient::parse::<json_lenient::V1>(text.as_bytes(), Allowance::unlimited());
-            assert_eq!(shape(lenient.expect(text)), expect, "{text}");
+            let body = parse::<V1>(text.as_bytes(), Allowance::unlimited());
+            assert_eq!(shape(body.expect(text)), expect, "{text}");
+        }
+    }
+
+    /// Values of any type are accepted where strings are expected.
+    #[test]
+    fn conversions() {
+        for (value, expect) in [
+            ("\"text\"", "text"),
+            ("7", "7"),
+            ("1.50", "1.50"),
+            ("-0", "-0"),
+            ("1e400", "1e400"),
+            ("123456789012345678901234567890", "123456789012345678901234567890"),
+            ("false", "false"),
+            ("NaN", "NaN"),
+            ("-Infinity", "-Infinity"),
+            (r#"{"a": [1, "b"]}"#, r#"{"a": [1, "b"]}"#),
+            ("[]", "[]"),
+            (r#""\udc00""#, "\u{fffd}"),
+        ] {
+            let text =
+                format!(r#"{{"streams":[{{"stream":{{"l":{value}}},"values":[["5",{value},{{"m":{value}}}]]}}]}}"#);
+            let expect = format!("l={expect}; 5:{expect} m={expect}");
+            assert_eq!(outcome(text.as_bytes()), (expect, String::new()), "{value}");
+        }
+        let nulls = br#"{"streams":[{"stream":{"l":null},"values":[["5","x",{"m":null}],["6","y",null]]}]}"#;
+        assert_eq!(outcome(nulls).0, "l=null; 5:x m=null; 6:y");
+    }
+
+    #[test]
+    fn an_error_drops_its_entry() {
+        let time = |text: &str| {
+            format!("timestamp {text} is not a string of Unix nanoseconds, such as \"1700000000000000000\"")
+        };
+        for (entry, error) in [
+            (
+                "5",
+                "an entry must be an array [\"<Unix nanoseconds>\", \"<line>\", {optional metadata}], and is a number"
+                    .into(),
+            ),
+            ("[]", "entry without timestamp".into()),
+            (r#"["1"]"#, "entry without line".into()),
+            (r#"["1",null]"#, "entry without line".into()),
+            (r#"[1700000000,"x"]"#, time("1700000000")),
+            (r#"["1.7e18","x"]"#, time("\"1.7e18\"")),
+            (r#"["12 May","x"]"#, time("\"12 May\"")),
+            (r#"["1","x",["a"]]"#, "structured metadata must be an object, and is an array".into()),
+            (r#"["1","x",{"a":"b","c"}]"#, "malformed JSON: expected \":\" at byte 73".into()),
+            (r#"["1","say "hi" to him"]"#, "malformed JSON: expected a JSON value at byte 63".to_owned()),
+        ] {
+            let text = format!(
+                r#"{{"streams":[{{"stream":{{"a":"b"}},"values":[["3","x"],{entry},["4","y",{{"k":"v"}}]]}}]}}"#
+            );
+            let expect = ("a=b; 3:x; 4:y k=v".to_owned(), format!("streams[0].values[1]: {error}"));
+            assert_eq!(outcome(text.as_bytes()), expect, "{entry}");
         }
     }
 
     #[test]
-    fn leaves_the_rest_to_the_lenient_reader() {
-        for text in [
-            "",
-            "[]x",
-            "{}",
-            r#"{"streams":null}"#,
-            r#"{"streams":{"a":"b"}}"#,
-            r#"{"streams":[{"stream":{"a":"b"}}]}"#,
-            r#"{"streams":[{"values":[["1","x"]]}]}"#,
-            r#"{"streams":[{"stream":["a"],"values":[["1","x"]]}]}"#,
-            r#"{"streams":[{"stream":{"a":"b"},"values":[[1,"x"]]}]}"#,
-            r#"{"streams":[{"stream":{"a":"b"},"values":[["1",2]]}]}"#,
-            r#"{"streams":[{"stream":{"a":"b"},"values":[["1"]]}]}"#,
-            r#"{"streams":[{"stream":{"a":"b"},"values":[["1.5","x"]]}]}"#,
-            r#"{"streams":[{"stream":{"a":"\ud800"},"values":[["1","x"]]}]}"#,
-            r#"{"streams":[{"stream":{"a":"b"},"values":[["1","x",{"k":1}]]}]}"#,
+    fn an_error_in_the_labels_drops_their_stream() {
+        let text = br#"{"streams":[{"stream":"app","values":[["1","x"],["2","y"]]},{"stream":{"a":"M\xfc"},"values":[["3","z"]]}]}"#;
+        let (accepted, message) = outcome(text);
+        assert_eq!(accepted, "a=M\\xfc; 3:z");
+        assert_eq!(message, "streams[0]: the labels in \"stream\" must be an object, and are a string");
+        assert_eq!(parse::<V1>(text, Allowance::unlimited()).map(|body| body.unread.entries), Ok(2));
+    }
+
+    #[test]
+    fn other_formats_are_described() {
+        for (text, part) in [
+            ("{}", "no streams to ingest: expected {\"streams\":[{\"stream\":{\"app\":\"x\"}"),
+            ("[]", "found an array"),
+            ("7", "found a number"),
+            (r#"{"streams":{}}"#, "\"streams\" must be an array"),
+            (r#"{"stream":{"a":"b"},"values":[]}"#, "found an object with \"stream\", \"values\""),
+            (r#"{"resourceSpans":[]}"#, "these are traces"),
+            (r#"{"streams":[{"labels":"{}","entries":[]}]}"#, "this is the form of /api/prom/push"),
+            (r#"{"streams":[{"tags":{"a":"b"},"values":[["1","x"]]}]}"#, "found an object with \"tags\""),
+            (
+                r#"{"streams":[{"stream":{"a":"b"},"value":[]}]}"#,
+                "expected \"stream\" and \"values\", found an object with \"value\"",
+            ),
+            ("{\"streams\":[", "EOF while parsing JSON"),
         ] {
-            assert!(strict(text.as_bytes()).is_err(), "{text}");
+            let (accepted, message) = outcome(text.as_bytes());
+            assert!(accepted.is_empty() && message.contains(part), "{text}: {accepted} {message}");
+        }
+        for text in [r#"{"streams":[]}"#, r#"{"streams":null}"#, r#"{"streams":[{"stream":{},"values":null}]}"#] {
+            assert_eq!(outcome(text.as_bytes()), Default::default(), "{text}");
         }
     }
 }

@@ -5,7 +5,7 @@ use skald_model::Timestamp;
 
 use super::{
     Pair, PushBodyError, PushEntry, PushStream,
-    json_lenient::{Dialect, into_bytes},
+    json::{Dialect, into_bytes},
     label_text::stream_labels,
     reader::{Kind, Reader},
     unexpected::{UnexpectedMembers, truncated},
@@ -68,7 +68,7 @@ fn instant(text: &str) -> Option<Timestamp> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::push::json_lenient::parse;
+    use crate::push::json::parse;
 
     #[test]
     fn instants() {

@@ -23,7 +23,7 @@ fn check(name: &str, body: impl Fn(usize) -> Vec<u8>, decode: impl Fn(Bytes, &Al
     for (count, expect) in [(FEW, Ok(())), (MANY, Err(too_large))] {
         let body = Bytes::from(body(count));
         let share = Memory::new(2 * SHARE_BYTES).share_for(Part::Pushes, Owner::named("t"));
-        let allowance = Allowance::new(share, 256 << 10);
+        let allowance = Allowance::new(share);
         let peak =
             allocation_counter::measure(|| assert_eq!(decode(body.clone(), &allowance), expect, "{name}")).bytes_max;
         assert!(peak <= CAPACITY_FACTOR * SHARE_BYTES, "{name}: {peak} bytes");
@@ -121,7 +121,7 @@ fn decompression() {
 
 #[test]
 fn a_cancelled_push_is_not_decoded() {
-    let allowance = Allowance::new(Memory::unlimited().share(Part::Pushes), 0);
+    let allowance = Allowance::new(Memory::unlimited().share(Part::Pushes));
     allowance.cancel();
     let body = expand(r#"{"streams":[<1,>1]}"#, FEW);
     let decoded = decode(PushApi::V1, "application/json", "", body.into(), &allowance);

@@ -1,7 +1,7 @@
 //! OpenTelemetry log exports: OTLP in protobuf or JSON.
 //!
 //! [`protobuf`] and [`json`] read resources, scopes and records, and [`mapping`] turns them into streams, lines and
-//! metadata. Protobuf is read in place, without building a message tree. Unusual JSON falls back to [`json_lenient`].
+//! metadata. Protobuf is read in place, without building a message tree.
 //!
 //! Format: <https://opentelemetry.io/docs/specs/otlp/>; mapping:
 //! <https://grafana.com/docs/loki/latest/send-data/otel/>.
@@ -10,7 +10,6 @@ mod growth;
 mod grpc;
 mod identifier;
 mod json;
-mod json_lenient;
 mod mapping;
 mod numbers;
 mod protobuf;

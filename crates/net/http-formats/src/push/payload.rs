@@ -8,7 +8,7 @@ use skald_model::Timestamp;
 use super::{
     Allowance, PushApi, PushBody, PushBodyError,
     content_encoding::{decode, decompress_snappy, is_snappy_around_text, looks_like_json},
-    json, json_legacy, json_lenient, otlp, protobuf,
+    json, json_legacy, otlp, protobuf,
 };
 
 /// Size limits of one push body.
@@ -106,8 +106,8 @@ impl Payload {
         allowance: &'a Allowance,
     ) -> Result<PushBody<'a>, PushBodyError> {
         let parsed = match self.format {
-            Format::Json => json::parse(&self.bytes, allowance),
-            Format::JsonLegacy => json_lenient::parse::<json_legacy::Legacy>(&self.bytes, allowance),
+            Format::Json => json::parse::<json::V1>(&self.bytes, allowance),
+            Format::JsonLegacy => json::parse::<json_legacy::Legacy>(&self.bytes, allowance),
             Format::Protobuf => protobuf::parse(&self.bytes, allowance),
             Format::OtlpJson => otlp::parse_json(&self.bytes, limits, now, allowance),
             Format::OtlpProtobuf => otlp::parse_protobuf(&self.bytes, limits, now, allowance),

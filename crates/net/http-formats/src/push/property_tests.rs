@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use skald_limits::Limits;
 use skald_model::Timestamp;
 
-use super::{Allowance, PushBody, PushBodyError, json, json_legacy, json_lenient, otlp};
+use super::{Allowance, PushBody, PushBodyError, json, json_legacy, otlp};
 
 type Parse = for<'a> fn(&'a [u8], &'a Allowance) -> Result<PushBody<'a>, PushBodyError>;
 
@@ -98,7 +98,7 @@ fn push_api() {
     assert_eq!(entries.len(), 6);
     // A stream whose labels are not an object is dropped.
     let labels = |path: &[Step], entry: &[Step]| path.len() == 3 && path[..2] == entry[..2];
-    check(json::parse, &body, &entries, labels);
+    check(json::parse::<json::V1>, &body, &entries, labels);
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn legacy_push_api() {
     let entries = entries(&body, "entries");
     assert_eq!(entries.len(), 4);
     let labels = |path: &[Step], entry: &[Step]| path.len() == 3 && path[..2] == entry[..2];
-    check(json_lenient::parse::<json_legacy::Legacy>, &body, &entries, labels);
+    check(json::parse::<json_legacy::Legacy>, &body, &entries, labels);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! A lenient JSON reader that continues where a strict one fails.
+//! A lenient JSON reader for push bodies.
 //!
 //! Clients send JSON with Latin-1 bytes, lone surrogates, raw line breaks in strings, and `NaN`. This reader accepts
 //! any string content and preserves the spelling of numbers. A value of the wrong shape can be skipped, so that only

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::push::{
     Pair, PushBodyError,
-    json_lenient::into_bytes,
+    json::into_bytes,
     pair_bytes,
     reader::{Kind, Reader},
 };

@@ -1,277 +1,179 @@
-//! OTLP in JSON. Names are in camel case or as in protobuf, 64-bit numbers are strings or numbers, IDs are hex, and
-//! bytes are base64.
+//! OTLP in JSON. IDs are hex, and bytes are base64.
 //!
-//! This is the fast path for exports as libraries write them. Everything else, valid or not, goes to [`json_lenient`].
+//! The format allows numbers as strings, enum names instead of numbers, both spellings of field names, and unknown
+//! members. This parser also accepts plain values instead of typed ones, and attributes of any shape. A record with an
+//! invalid field is dropped, and [`PushBody::unread`] reports it to the client.
 
-use std::{borrow::Cow, fmt, marker::PhantomData, str::FromStr};
+mod fields;
+#[cfg(test)]
+mod tests;
+mod value;
+mod walk;
 
-use serde::{
-    Deserialize, Deserializer,
-    de::{self, MapAccess, Visitor},
-};
-use serde_json::value::RawValue;
 use skald_limits::Limits;
 use skald_model::Timestamp;
 
-use super::{Attributes, Record, Scope, Value, identifier::Identifier, json_lenient, mapping::Mapping, value::base64};
+use super::{Scope, mapping::Mapping};
 use crate::push::{
     Allowance, PushBody, PushBodyError,
-    json::{Text, try_strict},
+    reader::{Kind, Reader},
+    unexpected::UnexpectedMembers,
+    unreadable::Unreadable,
 };
+use fields::{description, record};
+use walk::each;
 
+const EXAMPLE: &str = r#"{"resourceLogs":[{"scopeLogs":[{"logRecords":[…]}]}]}"#;
+
+/// Names of the list at each level, in both spellings.
+const SCOPES: [&str; 2] = ["scopeLogs", "scope_logs"];
+const RECORDS: [&str; 2] = ["logRecords", "log_records"];
+
+/// Parses all readable records.
+///
+/// # Errors
+/// If the body is not JSON, or has other members instead of `resourceLogs`.
 pub(in crate::push) fn parse<'a>(
     bytes: &'a [u8],
     limits: &Limits,
     now: Timestamp,
     allowance: &'a Allowance,
 ) -> Result<PushBody<'a>, PushBodyError> {
-    match try_strict(tree_bytes_max(bytes), allowance, || strict(bytes, limits, now, allowance)) {
-        Some(body) => Ok(body),
-        None => json_lenient::parse(bytes, limits, now, allowance),
-    }
-}
-
-/// Upper bound on the memory of the [`Request`] in `bytes`.
-fn tree_bytes_max(bytes: &[u8]) -> usize {
-    /// A string is unescaped and copied, or quoted with longer escapes in an error.
-    const TEXT_COPIES: usize = 8;
-    // Each comma may add an item to a list, and a list starts with four places. Sums of one byte are vectorised best.
-    let chunks = bytes
-        .chunks(32)
-        .map(|chunk| chunk.iter().map(|&byte| u8::from(byte == b',') + 4 * u8::from(byte == b'[')).sum::<u8>());
-    let places: usize = chunks.map(usize::from).sum();
-    TEXT_COPIES * bytes.len() + places * size_of::<LogRecord<'_>>()
-}
-
-/// Parses an export in the usual form.
-pub(super) fn strict<'a>(
-    bytes: &'a [u8],
-    limits: &Limits,
-    now: Timestamp,
-    allowance: &Allowance,
-) -> Option<PushBody<'a>> {
-    let request: Request<'a> = serde_json::from_str(str::from_utf8(bytes).ok()?).ok()?;
+    let nothing = |found_text: String| PushBodyError::NothingFound(format!("no logs to ingest: {found_text}"));
     let mut mapping = Mapping::new(limits, now, allowance);
-    for logs in request.resource_logs.into_iter().flatten() {
-        mapping.resource(attributes(logs.resource.unwrap_or_default().attributes)).ok()?;
-        for logs in logs.scope_logs.into_iter().flatten() {
-            let scope = logs.scope.unwrap_or_default();
-            let scope = Scope {
-                name: text(scope.name),
-                version: text(scope.version),
-                attributes: attributes(scope.attributes),
-                dropped_attributes: scope.dropped_attributes_count.unwrap_or_default(),
-            };
-            mapping.scope(scope).ok()?;
-            for record in logs.log_records.into_iter().flatten() {
-                mapping.record(record.into_record()?).ok()?;
-            }
-        }
+    let mut reader = Reader::new(bytes, allowance);
+    let kind = reader.kind()?;
+    if kind != Kind::Object {
+        return Err(nothing(format!("expected {EXAMPLE}, found {kind}")));
     }
-    Some(mapping.finish())
+    let (mut unexpected, mut found) = (UnexpectedMembers::default(), false);
+    reader.members(|reader, name| {
+        if !["resourceLogs", "resource_logs"].contains(&&*name) {
+            unexpected.add(&name);
+            return reader.skip().map(drop);
+        }
+        found = true;
+        match reader.kind()? {
+            Kind::Null | Kind::List => each(reader, |reader, index| resource_logs(reader, index, &mut mapping)),
+            kind => Err(nothing(format!("\"{name}\" must be an array, as in {EXAMPLE}, and is {kind}"))),
+        }
+    })?;
+    reader.end()?;
+    // `{}` is an export without logs, because protobuf's JSON mapping omits empty lists.
+    match found || unexpected.is_empty() {
+        true => Ok(mapping.finish()),
+        false => Err(nothing(unexpected.message(EXAMPLE))),
+    }
 }
 
-type List<T> = Option<Vec<Option<T>>>;
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Request<'a> {
-    #[serde(borrow, alias = "resource_logs")]
-    resource_logs: Vec<Option<ResourceLogs<'a>>>,
+fn resource_logs<'a>(
+    reader: &mut Reader<'a>,
+    index: usize,
+    mapping: &mut Mapping<'a, '_>,
+) -> Result<(), PushBodyError> {
+    level(
+        reader,
+        &[index],
+        ("resource", &[SCOPES, RECORDS]),
+        mapping,
+        |mapping, resource| mapping.resource(resource.attributes),
+        |reader, scope, mapping| scope_logs(reader, [index, scope], mapping),
+    )
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct ResourceLogs<'a> {
-    #[serde(borrow)]
-    resource: Option<Resource<'a>>,
-    #[serde(alias = "scope_logs")]
-    scope_logs: Vec<Option<ScopeLogs<'a>>>,
+fn scope_logs<'a>(
+    reader: &mut Reader<'a>,
+    [resource, scope]: [usize; 2],
+    mapping: &mut Mapping<'a, '_>,
+) -> Result<(), PushBodyError> {
+    level(reader, &[resource, scope], ("scope", &[RECORDS]), mapping, Mapping::scope, |reader, index, mapping| {
+        if let Err(unreadable) = reader.read_or_skip(|reader| mapping.record(record(reader)?))? {
+            mapping.reject(1, &[resource, scope, index], &unreadable);
+        }
+        Ok(())
+    })
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Resource<'a> {
-    #[serde(borrow)]
-    attributes: List<KeyValue<'a>>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct ScopeLogs<'a> {
-    #[serde(borrow)]
-    scope: Option<JsonScope<'a>>,
-    #[serde(alias = "log_records")]
-    log_records: Vec<Option<LogRecord<'a>>>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct JsonScope<'a> {
-    #[serde(borrow)]
-    name: Option<Text<'a>>,
-    version: Option<Text<'a>>,
-    attributes: List<KeyValue<'a>>,
-    #[serde(alias = "dropped_attributes_count")]
-    dropped_attributes_count: Option<u32>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct LogRecord<'a> {
-    #[serde(alias = "time_unix_nano")]
-    time_unix_nano: Option<Integer<u64>>,
-    #[serde(alias = "observed_time_unix_nano")]
-    observed_time_unix_nano: Option<Integer<u64>>,
-    #[serde(alias = "severity_number")]
-    severity_number: Option<i32>,
-    #[serde(borrow, alias = "severity_text")]
-    severity_text: Option<Text<'a>>,
-    body: Option<AnyValue<'a>>,
-    attributes: List<KeyValue<'a>>,
-    #[serde(alias = "dropped_attributes_count")]
-    dropped_attributes_count: Option<u32>,
-    flags: Option<u32>,
-    #[serde(alias = "trace_id")]
-    trace_id: Option<Text<'a>>,
-    #[serde(alias = "span_id")]
-    span_id: Option<Text<'a>>,
-    #[serde(alias = "event_name")]
-    event_name: Option<Text<'a>>,
-}
-
-/// Denies unknown members, so that attributes of another shape go to the lenient parser.
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct KeyValue<'a> {
-    #[serde(borrow)]
-    key: Option<Text<'a>>,
-    value: Option<AnyValue<'a>>,
-}
-
-/// An object with at most one value, keyed by its type.
-#[derive(Default)]
-struct AnyValue<'a>(Value<'a>);
-
-impl<'de: 'a, 'a> Deserialize<'de> for AnyValue<'a> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Typed<'a>(PhantomData<&'a ()>);
-
-        impl<'de: 'a, 'a> Visitor<'de> for Typed<'a> {
-            type Value = AnyValue<'a>;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an object with a value under the name of its type")
+/// Reads the resource or scope at `indexes`. Passes its description to `begin`, and then each item of its list to `child`.
+/// `lists` has the names of that list and of those below it.
+fn level<'a, 'l>(
+    reader: &mut Reader<'a>,
+    indexes: &[usize],
+    (description_name, lists): (&str, &[[&str; 2]]),
+    mapping: &mut Mapping<'a, 'l>,
+    begin: impl Fn(&mut Mapping<'a, 'l>, Scope<'a>) -> Result<(), PushBodyError>,
+    child: impl Fn(&mut Reader<'a>, usize, &mut Mapping<'a, 'l>) -> Result<(), PushBodyError>,
+) -> Result<(), PushBodyError> {
+    let start = reader.clone();
+    let (mut described, mut has_list, mut unexpected) = (None, false, UnexpectedMembers::default());
+    let read = reader.read_or_skip(|reader| {
+        reader.members(|reader, name| {
+            if name == description_name && !has_list {
+                described = Some(description(reader)?);
+                return Ok(());
             }
-
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<AnyValue<'a>, A::Error> {
-                let mut found = None;
-                while let Some(Text(name)) = map.next_key::<Text<'a>>()? {
-                    let value = match &*name {
-                        "stringValue" | "string_value" => {
-                            map.next_value::<Option<Text<'a>>>()?.map(|text| Value::Text(text.0))
-                        }
-                        "boolValue" | "bool_value" => map.next_value::<Option<bool>>()?.map(Value::Bool),
-                        "intValue" | "int_value" => {
-                            map.next_value::<Option<Integer<i64>>>()?.map(|number| Value::Int(number.0))
-                        }
-                        "doubleValue" | "double_value" => {
-                            // `serde_json`'s float parsing may be off in the last digit.
-                            let number = map.next_value::<Option<&'a RawValue>>()?.map(|raw| raw.get().parse::<f64>());
-                            number.transpose().map_err(de::Error::custom)?.map(Value::Double)
-                        }
-                        "arrayValue" | "array_value" => {
-                            let items = map.next_value::<Option<Values<AnyValue<'a>>>>()?;
-                            items.map(|items| Value::List(list(items.values).map(|item| item.0).collect()))
-                        }
-                        "kvlistValue" | "kvlist_value" => {
-                            let pairs = map.next_value::<Option<Values<KeyValue<'a>>>>()?;
-                            pairs.map(|pairs| Value::Map(attributes(pairs.values)))
-                        }
-                        // Bytes arrive as base64 and are stored that way.
-                        "bytesValue" | "bytes_value" => {
-                            map.next_value::<Option<Text<'a>>>()?.map(|text| Value::Text(base64(text.0)))
-                        }
-                        _ => return Err(de::Error::custom("a value of no known type")),
-                    };
-                    if value.is_some() && found.is_some() {
-                        return Err(de::Error::custom("more than one value"));
-                    }
-                    found = found.or(value);
+            if !lists[0].contains(&&*name) {
+                if !["schemaUrl", "schema_url"].contains(&&*name) {
+                    unexpected.add(&name);
                 }
-                Ok(AnyValue(found.unwrap_or_default()))
+                return reader.skip().map(drop);
             }
+            if !has_list {
+                // Members may come in any order. Exporters write the description first, which saves a second pass.
+                begin(
+                    mapping,
+                    described.take().map_or_else(|| find_description(start.clone(), description_name), Ok)?,
+                )?;
+                has_list = true;
+            }
+            // An error between two items loses the rest of the list, since its items cannot be separated.
+            let list = reader.read_or_skip(|reader| each(reader, |reader, index| child(reader, index, mapping)))?;
+            if let Err(unreadable) = list {
+                mapping.reject(1, indexes, &Unreadable { bytes: 0, ..unreadable });
+            }
+            Ok(())
+        })?;
+        if !has_list && !unexpected.is_empty() {
+            return Err(PushBodyError::Invalid(unexpected.message(&format!("{:?}", lists[0][0]))));
         }
-
-        deserializer.deserialize_map(Typed(PhantomData))
+        Ok(())
+    })?;
+    match read {
+        Ok(()) => {}
+        // The records before the error are kept.
+        Err(unreadable) if has_list => mapping.reject(1, indexes, &Unreadable { bytes: 0, ..unreadable }),
+        Err(unreadable) => mapping.reject(count_records(start, lists), indexes, &unreadable),
     }
+    Ok(())
 }
 
-#[derive(Deserialize)]
-struct Values<T> {
-    values: List<T>,
-}
-
-/// A 64-bit integer. It may be a string, because JavaScript numbers cannot represent it.
-#[derive(Clone, Copy, Default)]
-struct Integer<T>(T);
-
-impl<'de, T: FromStr + TryFrom<u64> + TryFrom<i64>> Deserialize<'de> for Integer<T> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Digits<T>(PhantomData<T>);
-        impl<T: FromStr + TryFrom<u64> + TryFrom<i64>> Visitor<'_> for Digits<T> {
-            type Value = Integer<T>;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a whole number, plain or as a text")
-            }
-
-            fn visit_u64<E: de::Error>(self, number: u64) -> Result<Integer<T>, E> {
-                T::try_from(number).map(Integer).map_err(|_| E::custom("number"))
-            }
-
-            fn visit_i64<E: de::Error>(self, number: i64) -> Result<Integer<T>, E> {
-                T::try_from(number).map(Integer).map_err(|_| E::custom("number"))
-            }
-
-            fn visit_str<E: de::Error>(self, text: &str) -> Result<Integer<T>, E> {
-                text.parse().map(Integer).map_err(|_| E::custom("number"))
-            }
+/// Reads the description `name` of the resource or scope at `reader`, or returns an empty one.
+fn find_description<'a>(mut reader: Reader<'a>, name: &str) -> Result<Scope<'a>, PushBodyError> {
+    let mut found = Scope::default();
+    reader.members(|reader, member| {
+        if member == name {
+            found = description(reader)?;
+            return Ok(());
         }
-        deserializer.deserialize_any(Digits(PhantomData))
+        reader.skip().map(drop)
+    })?;
+    Ok(found)
+}
+
+/// Counts the records below an object. Returns at least one.
+fn count_records(reader: Reader<'_>, levels: &[[&str; 2]]) -> u64 {
+    fn count(mut reader: Reader<'_>, levels: &[[&str; 2]]) -> u64 {
+        let Some((names, below)) = levels.split_first() else { return 1 };
+        let mut records = 0;
+        // An error stops the count.
+        let _ = reader.members(|reader, name| match names.contains(&&*name) {
+            true => each(reader, |reader, _| {
+                records += count(reader.clone(), below);
+                reader.skip().map(drop)
+            }),
+            false => reader.skip().map(drop),
+        });
+        records
     }
-}
-
-fn list<T>(list: List<T>) -> impl Iterator<Item = T> {
-    list.into_iter().flatten().flatten()
-}
-
-fn text(text: Option<Text<'_>>) -> Cow<'_, str> {
-    text.map_or(Cow::Borrowed(""), |text| text.0)
-}
-
-fn attributes(pairs: List<KeyValue<'_>>) -> Attributes<'_> {
-    list(pairs).map(|pair| (text(pair.key), pair.value.unwrap_or_default().0)).collect()
-}
-
-impl<'a> LogRecord<'a> {
-    /// Converts the record, or returns `None` if it needs the lenient parser.
-    fn into_record(self) -> Option<Record<'a>> {
-        if self.body.is_none() && self.attributes.is_none() {
-            return None;
-        }
-        Some(Record {
-            time_ns: self.time_unix_nano.unwrap_or_default().0,
-            observed_ns: self.observed_time_unix_nano.unwrap_or_default().0,
-            severity_number: self.severity_number.unwrap_or_default(),
-            severity_text: text(self.severity_text),
-            body: self.body.unwrap_or_default().0,
-            attributes: attributes(self.attributes),
-            dropped_attributes: self.dropped_attributes_count.unwrap_or_default(),
-            flags: self.flags.unwrap_or_default(),
-            trace_id: Identifier::Trace.of_text(text(self.trace_id)).ok()?,
-            span_id: Identifier::Span.of_text(text(self.span_id)).ok()?,
-            event_name: text(self.event_name),
-        })
-    }
+    count(reader, levels).max(1)
 }

@@ -11,7 +11,7 @@ use skald_model::{SERVICE_NAME_LABEL, Timestamp, UNKNOWN_SERVICE};
 
 use super::{Attributes, Record, Scope, Value, growth::Growth, path};
 use crate::push::{
-    Allowance, Origin, Pair, PushBody, PushBodyError, PushEntry, PushStream, STREAM_BYTES, json_lenient::into_bytes,
+    Allowance, Origin, Pair, PushBody, PushBodyError, PushEntry, PushStream, STREAM_BYTES, json::into_bytes,
     names::name_labels, pair_bytes, unreadable::Unreadable,
 };
 

@@ -4,7 +4,7 @@ use prost::Message;
 use skald_limits::{AttributeAction, AttributeRule, Limits, OtlpConfig, ResourceAttributes};
 use skald_model::Timestamp;
 
-use super::{json, json_lenient, parse_json, parse_protobuf};
+use super::{parse_json, parse_protobuf};
 use crate::push::{Allowance, PushBody, PushBodyError};
 
 /// The messages of `opentelemetry/proto/{common,resource,logs}/v1`, to encode with `prost`.
@@ -235,13 +235,7 @@ const NOW: Timestamp = Timestamp(100);
 
 fn both(limits: &Limits) -> String {
     let protobuf = shape(parse_protobuf(&export().encode_to_vec(), limits, NOW, Allowance::unlimited()));
-    let json = EXPORT_JSON.as_bytes();
-    for body in [
-        json::strict(json, limits, NOW, Allowance::unlimited()),
-        json_lenient::parse(json, limits, NOW, Allowance::unlimited()).ok(),
-    ] {
-        assert_eq!(protobuf, shape(Ok(body.expect("a usual export"))));
-    }
+    assert_eq!(protobuf, shape(parse_json(EXPORT_JSON.as_bytes(), limits, NOW, Allowance::unlimited())));
     protobuf
 }
 
@@ -254,33 +248,24 @@ fn every_field_is_mapped() {
     assert_eq!(both(&Limits::default()), expect);
 }
 
-/// One unusual record sends the whole export to the lenient parser, which must not change the other records.
 #[test]
-fn both_readers_of_json_find_the_same_values() {
+fn attributes_of_json_keep_their_values() {
     let limits = Limits::default();
-    // (attribute, resulting metadata, whether the strict parser accepts it)
-    for (attribute, expect, strict) in [
-        (r#"{"key":"a","value":{"doubleValue":1234.5678901234567}}"#, "a=1234.5678901234567", true),
-        (r#"{"key":"a","value":{"doubleValue":0.0035844466002796426}}"#, "a=0.0035844466002796426", true),
-        (r#"{"key":"a","value":{"double_value":-2}}"#, "a=-2", true),
-        (r#"{"key":"a","value":{"doubleValue":"1.5"}}"#, "a=1.5", false),
-        (r#"{"key":"a","value":{"intValue":null,"stringValue":"x"}}"#, "a=x", true),
-        (r#"{"key":"a","value":{"stringValue":"x","intValue":7}}"#, "a=7", false),
-        (r#"{"key":"a","value":["x"]}"#, r#"a=["x"]"#, false),
-        (r#"{"key":"a","value":{}}"#, "a=", true),
-        (r#"{"name":"a","val":5}"#, r#"={"name":"a","val":5}"#, false),
+    for (attribute, expect) in [
+        (r#"{"key":"a","value":{"doubleValue":1234.5678901234567}}"#, "a=1234.5678901234567"),
+        (r#"{"key":"a","value":{"doubleValue":0.0035844466002796426}}"#, "a=0.0035844466002796426"),
+        (r#"{"key":"a","value":{"double_value":-2}}"#, "a=-2"),
+        (r#"{"key":"a","value":{"doubleValue":"1.5"}}"#, "a=1.5"),
+        (r#"{"key":"a","value":{"intValue":null,"stringValue":"x"}}"#, "a=x"),
+        (r#"{"key":"a","value":{"stringValue":"x","intValue":7}}"#, "a=7"),
+        (r#"{"key":"a","value":["x"]}"#, r#"a=["x"]"#),
+        (r#"{"key":"a","value":{}}"#, "a="),
+        (r#"{"name":"a","val":5}"#, r#"={"name":"a","val":5}"#),
     ] {
         let record = format!(r#"{{"body":{{"stringValue":"x"}},"attributes":[{attribute}]}}"#);
         let body = format!(r#"{{"resourceLogs":[{{"scopeLogs":[{{"logRecords":[{record}]}}]}}]}}"#);
         let expect = format!("{{service_name=unknown_service}}\n100 \"x\" {expect}");
-        let read = json::strict(body.as_bytes(), &limits, NOW, Allowance::unlimited());
-        assert_eq!(read.is_some(), strict, "{attribute}");
-        for body in [read, json_lenient::parse(body.as_bytes(), &limits, NOW, Allowance::unlimited()).ok()]
-            .into_iter()
-            .flatten()
-        {
-            assert_eq!(shape(Ok(body)), expect, "{attribute}");
-        }
+        assert_eq!(shape(parse_json(body.as_bytes(), &limits, NOW, Allowance::unlimited())), expect, "{attribute}");
     }
 }
 

@@ -106,6 +106,34 @@ fn an_error_drops_its_record() {
 }
 
 #[test]
+fn descriptions_apply_before_and_after_their_lists() {
+    let object = |is_first: bool, description: &str, list: &str| match is_first {
+        true => format!("{{{description},{list}}}"),
+        false => format!("{{{list},{description}}}"),
+    };
+    let records = r#""logRecords":[{"timeUnixNano":5,"body":"x"}]"#;
+    for is_first in [true, false] {
+        let scopes = format!(r#""scopeLogs":[{},{{{records}}}]"#, object(is_first, r#""scope":{"name":"s"}"#, records));
+        let resource = object(is_first, r#""resource":{"attributes":{"a":1}}"#, &scopes);
+        let text = format!(r#"{{"resourceLogs":[{resource},{{{scopes}}}]}}"#);
+        assert_eq!(outcome(&text), ("5:x a=1 scope_name=s; 5:x a=1; 5:x scope_name=s; 5:x".to_owned(), String::new()));
+    }
+}
+
+#[test]
+fn each_record_of_a_malformed_scope_is_either_kept_or_counted() {
+    let records = r#""logRecords":[{"body":"a"},{"body":"b"}]"#;
+    // After a list that is read, the rest of the object counts as one record.
+    for (scope, expect) in
+        [(format!(r#""scope":{{}},{records},junk"#), (2, 1)), (format!(r#"{records},"scope":{{"name" 1}}"#), (0, 2))]
+    {
+        let text = format!(r#"{{"resourceLogs":[{{"scopeLogs":[{{{scope}}}]}}]}}"#);
+        let body = parse(text.as_bytes(), &Limits::default(), NOW, Allowance::unlimited()).unwrap();
+        assert_eq!((body.streams.iter().flat_map(|stream| &stream.entries).count(), body.unread.entries), expect);
+    }
+}
+
+#[test]
 fn other_formats_are_described() {
     for (text, part) in [
         (r#"{"logs":[]}"#, "no logs to ingest: expected {\"resourceLogs\":["),
