@@ -1,7 +1,6 @@
 //! The buckets of all series of one aggregation, and their merging into step values.
 
 mod buckets;
-mod samples;
 
 use std::borrow::Cow;
 
@@ -243,7 +242,13 @@ impl<B: Bucket> RangeStore for Store<B> {
     }
 
     fn add_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>], streams: &[u64]) -> usize {
-        self.add_samples(rows, kept, streams)
+        let mut grown = 0;
+        for (row, &group) in rows.groups.iter().enumerate() {
+            if let Some((series, value)) = kept[group as usize] {
+                grown += self.add(series, Position::of_grouped(rows, row, streams), rows.sample(row).unwrap_or(value));
+            }
+        }
+        grown
     }
 
     fn count_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize {

@@ -51,29 +51,3 @@ fn windows_agree_with_the_definition() {
         }
     }
 }
-
-#[test]
-fn grouped_samples_are_stored_and_accounted_as_single_ones() {
-    let kept = [Some((5, 0.5)), None, Some((2, 1.5)), Some((5, 2.5))];
-    // Three streams, of which the last is sparse.
-    let timestamps: Vec<i64> = (0..1000).chain(150..700).chain((0..1000).step_by(40)).collect();
-    let numbers = 0..timestamps.len() as u32;
-    let groups = numbers.clone().map(|row| row * row / 7 % 4).collect();
-    let samples = numbers.map(|row| if row % 5 == 0 { f64::NAN } else { row.into() }).collect();
-    let rows = GroupedRows { timestamps, groups, samples, ..GroupedRows::default() };
-    for (step, range) in [(1, 1), (32, 32), (100, 100), (100, 60), (100, 290), (50, 5000)] {
-        let grid = Grid::new(Steps { start: 200, step, count: 7 }, range, 0);
-        let finish = Finish { op: RangeOp::QuantileOverTime, range_ns: range, param: 0.5, window_end: 0 };
-        let mut singly = Store::<Values>::new(grid, finish);
-        let mut reported = 0;
-        for (row, &group) in rows.groups.iter().enumerate() {
-            if let Some((series, value)) = kept[group as usize] {
-                reported +=
-                    singly.add(series, Position::of_grouped(&rows, row, &[]), rows.sample(row).unwrap_or(value));
-            }
-        }
-        let mut grouped = Store::<Values>::new(grid, finish);
-        assert_eq!(grouped.add_groups(&rows, &kept, &[]) + grouped.grown, reported + singly.grown, "{step} {range}");
-        assert_eq!(format!("{:?}", grouped.series), format!("{:?}", singly.series), "{step} {range}");
-    }
-}
