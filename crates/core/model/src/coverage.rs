@@ -63,8 +63,6 @@ marks! {
     TypedSearch,
     /// The pool of texts was ruled out as a whole.
     PoolSearch,
-    /// A column of objects was ruled out without restoring it.
-    ObjectSearch,
     /// The columns that a query reads were searched for the text that its label filters require.
     LabelSearch,
     /// The values of a tested column were searched for the text that its label filters require.

@@ -24,7 +24,7 @@ pub(crate) use alphabet::Alphabet;
 pub(crate) use column::LoadedColumn;
 pub(crate) use column_head::ColumnHead;
 pub(crate) use instant::TimeFormat;
-pub(crate) use objects::{KeyTable, OBJECT_END, Objects};
+pub(crate) use objects::{OBJECT_END, Objects};
 pub(crate) use payload::{
     EXTRACTED, HeadPosition, HeadReader, HeadText, INLINE, INLINE_MAX, Payload, Payloads, STORED,
 };

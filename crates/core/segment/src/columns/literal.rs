@@ -300,7 +300,7 @@ impl Literal {
         }
     }
 
-    pub(crate) fn is_absent_from(&self, text: &[u8]) -> bool {
+    fn is_absent_from(&self, text: &[u8]) -> bool {
         self.fold(text).is_some_and(|text| self.finder.find(&text).is_none())
     }
 

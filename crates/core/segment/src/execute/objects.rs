@@ -11,9 +11,8 @@ use skald_model::coverage::Mark;
 
 use crate::{
     columns::{
-        encoding::{ColumnHead, KeyTable, LoadedColumn, Objects, Payload, Payloads},
+        encoding::{LoadedColumn, Objects, Payload, Payloads},
         ending::each_member,
-        literal::{Cuts, Literal},
         page_head::MALFORMED,
     },
     error::Fault,
@@ -47,36 +46,6 @@ pub(super) fn only_keys(objects: &LoadedColumn, count: usize, keys: &[String]) -
         objects => only_members(objects, count, &keys),
     };
     cut.ok_or(MALFORMED)
-}
-
-/// Returns true if `column` has objects, and neither their keys nor the columns of these can have `literal`.
-pub(super) fn lack(column: &ColumnHead<'_>, stored: &mut Payloads, literal: &Literal) -> Result<bool, Fault> {
-    let ColumnHead::Objects { parts, .. } = column else { return Ok(false) };
-    // Any other literal lies within one key or one value.
-    let needle = literal.finder.needle();
-    if needle[0].is_ascii_whitespace() || needle.iter().any(|byte| b"{},:".contains(byte)) {
-        return Ok(false);
-    }
-    let Objects { table, mut payloads } = Objects::open(parts, stored)?;
-    // The table has the keys, the values that heads list, and the texts around numbers.
-    if !literal.is_absent_from(&table) {
-        return Ok(false);
-    }
-    for (_, head) in KeyTable::decode(&table)?.keys {
-        let may_have_it = match head.values() {
-            ColumnHead::Constant(_) | ColumnHead::Dictionary { .. } => false,
-            ColumnHead::Numbers { .. } => needle.iter().any(|byte| matches!(byte, b'0'..=b'9' | b'.')),
-            ColumnHead::Texts { parts, .. } => {
-                literal.may_touch(&head, &table, Cuts::default()) && literal.may_be_within(&payloads.load(&parts[0])?)
-            }
-            _ => true,
-        };
-        if may_have_it {
-            return Ok(false);
-        }
-    }
-    Mark::ObjectSearch.hit();
-    Ok(true)
 }
 
 /// The letters and digits of the keys that a query reads.

@@ -10,7 +10,6 @@ use super::{
     cells::{CellFinder, Cells},
     codes::RowCodes,
     hits::Hits,
-    objects,
     open::{OpenPage, Values},
     selection::Selection,
     typed_search::may_be_within,
@@ -118,10 +117,7 @@ impl LiteralSearch<'_, '_> {
             return Ok(false);
         }
         let column = &self.head.columns[search.column];
-        match self.page.peek_texts(column)? {
-            Some(texts) => Ok(!self.literal.may_be_within(&texts)),
-            None => objects::lack(column, &mut self.page.payloads, self.literal),
-        }
+        Ok(self.page.peek_texts(column)?.is_some_and(|texts| !self.literal.may_be_within(&texts)))
     }
 }
 

@@ -33,18 +33,18 @@ const BRACES: [u8; 2 + SHORT] = {
 /// An open column of objects.
 pub(crate) struct Objects {
     /// The keys, and the heads of their columns.
-    pub(crate) table: Bytes,
+    table: Bytes,
     /// The stored parts of these columns.
-    pub(crate) payloads: Payloads,
+    payloads: Payloads,
 }
 
 /// The decoded table of a column of objects.
-pub(crate) struct KeyTable<'t> {
+struct KeyTable<'t> {
     /// Bytes of all objects.
-    pub(crate) len: usize,
+    len: usize,
     order: Payload<'t>,
     /// The text of each key, and the head of its values. The values of the empty text are whole members.
-    pub(crate) keys: Vec<(HeadText, ColumnHead<'t>)>,
+    keys: Vec<(HeadText, ColumnHead<'t>)>,
 }
 
 /// The members with one key, while objects are restored.
@@ -95,7 +95,7 @@ impl Objects {
 }
 
 impl<'t> KeyTable<'t> {
-    pub(crate) fn decode(table: &'t [u8]) -> Result<Self, Fault> {
+    fn decode(table: &'t [u8]) -> Result<Self, Fault> {
         Self::take(HeadReader::nested(table), table).ok_or(MALFORMED)
     }
 
