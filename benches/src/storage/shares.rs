@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
-use skald_segment::{Directory, Located, SectionIndex, describe};
+use skald_segment::{Directory, DirectoryRead, SectionIndex, describe};
 
 /// Returns the stored bytes per column, largest first.
 pub(super) fn shares(objects: impl Iterator<Item = Bytes>) -> Result<Vec<(String, u64)>> {
     let mut shares: BTreeMap<String, u64> = BTreeMap::new();
     for object in objects {
         let located = Directory::locate(&object, object.len() as u64).context("an object without directory")?;
-        let Located::Directory(directory) = located else { anyhow::bail!("a directory outside its object") };
+        let DirectoryRead::Directory(directory) = located else { anyhow::bail!("a directory outside its object") };
         let index = |entry: &skald_segment::SectionEntry| {
             SectionIndex::decode(entry, &object.slice(entry.index.start as usize..entry.index.end as usize))
         };

@@ -5,8 +5,8 @@ use skald_logql::LineConditions;
 use skald_logql_engine::{FieldQuery, MetricEvaluator, MetricParams};
 use skald_model::{CommitVector, Labels, Rows, RowsBuilder, TenantId, Timestamp};
 use skald_segment::{
-    Columns, Directory, Grouped, Groups, Level, Located, ObjectWriter, PageRead, PageReader, Precision, SectionIndex,
-    SectionKey, WriterOptions, plan_read,
+    Columns, Directory, DirectoryRead, Grouped, Groups, Level, ObjectWriter, PageRead, PageReader, Precision,
+    SectionIndex, SectionKey, WriterOptions, plan_read,
 };
 
 /// Maximum number of input lines. More would slow runs down without finding more bugs.
@@ -42,7 +42,7 @@ pub(crate) fn write(rows: &Rows, options: WriterOptions) -> Bytes {
 }
 
 fn check(rows: &Rows, object: &Bytes) {
-    let Ok(Located::Directory(directory)) = Directory::locate(object, object.len() as u64) else {
+    let Ok(DirectoryRead::Directory(directory)) = Directory::locate(object, object.len() as u64) else {
         panic!("the whole object is at hand");
     };
     let cut = |range: &std::ops::Range<u64>| object.slice(range.start as usize..range.end as usize);

@@ -11,7 +11,7 @@ use skald_model::{
 };
 use skald_ring::{Instance, LostLog, Rings, State, encode_tokens};
 use skald_segment::{
-    Codec, CommitInfo, Directory, Level, Located, ObjectWriter, Receipt, SectionEntry, SectionKey, TextFilters,
+    Codec, CommitInfo, Directory, DirectoryRead, Level, ObjectWriter, Receipt, SectionEntry, SectionKey, TextFilters,
     WriterOptions,
 };
 use skald_wal::{ArrivalRange, FrozenFiles, Manifest, Record};
@@ -270,7 +270,7 @@ fn object(tenants: &[&str], options: WriterOptions) -> Vec<u8> {
 
 fn directory(object: &Bytes) -> Directory {
     match Directory::locate(object, object.len() as u64) {
-        Ok(Located::Directory(directory)) => directory,
+        Ok(DirectoryRead::Directory(directory)) => directory,
         other => panic!("the whole object is at hand: {other:?}"),
     }
 }

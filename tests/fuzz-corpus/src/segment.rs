@@ -5,7 +5,8 @@ use std::ops::Range;
 use bytes::Bytes;
 use skald_model::{Distinct, HyperLogLog, LineCondition, TimeSet, Timestamp, varint::Reader};
 use skald_segment::{
-    Columns, Directory, FilterPlan, Located, SectionEntry, SectionIndex, ValueSketch, describe, plan_streams, verify,
+    Columns, Directory, DirectoryRead, FilterPlan, SectionEntry, SectionIndex, ValueSketch, describe, plan_streams,
+    verify,
 };
 
 /// Header and trailer of an object, see `docs/format/segment.md`.
@@ -43,7 +44,7 @@ pub fn segment(data: &[u8]) {
 
 fn read(object: Bytes) {
     let _ = verify(&object);
-    let Ok(Located::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { return };
+    let Ok(DirectoryRead::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { return };
     let cut = |range: &Range<u64>| object.slice(range.start as usize..range.end as usize);
     let indexes = directory.sections.iter().filter_map(|entry| SectionIndex::decode(entry, &cut(&entry.index)).ok());
     let indexes: Vec<_> = indexes.collect();
@@ -91,7 +92,7 @@ pub(crate) fn reseal(object: &mut [u8]) {
     object[trailer + 12..trailer + 16].copy_from_slice(&sum);
     let sum = crc(&object[start..trailer - 4]);
     object[trailer - 4..trailer].copy_from_slice(&sum);
-    let Ok(Located::Directory(directory)) = Directory::locate(object, object.len() as u64) else { return };
+    let Ok(DirectoryRead::Directory(directory)) = Directory::locate(object, object.len() as u64) else { return };
     for entry in &directory.sections {
         let range = |r: &Range<u64>| r.start as usize..r.end as usize;
         let (index, data) = (range(&entry.index), range(&entry.data));

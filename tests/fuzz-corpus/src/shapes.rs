@@ -7,7 +7,7 @@ use std::{collections::HashSet, ops::Range};
 use bytes::Bytes;
 use skald_model::{Distinct, Labels, LineCondition, LineShape, ShapeFields, Timestamp, ValueSink};
 use skald_segment::{
-    Codec, Column, ColumnPage, Columns, Directory, Inspect, LineSelection, Lines, Located, Matches, PageRead,
+    Codec, Column, ColumnPage, Columns, Directory, DirectoryRead, Inspect, LineSelection, Lines, Matches, PageRead,
     PageReader, Precision, SectionEntry, SectionIndex, WriterOptions, plan_read,
 };
 
@@ -36,7 +36,9 @@ pub fn shapes(data: &[u8]) {
 }
 
 pub(crate) fn open(object: &Bytes) -> Option<(SectionEntry, SectionIndex)> {
-    let Ok(Located::Directory(mut directory)) = Directory::locate(object, object.len() as u64) else { return None };
+    let Ok(DirectoryRead::Directory(mut directory)) = Directory::locate(object, object.len() as u64) else {
+        return None;
+    };
     let entry = directory.sections.pop()?;
     let index = SectionIndex::decode(&entry, &object.slice(in_object(&entry.index))).ok()?;
     Some((entry, index))

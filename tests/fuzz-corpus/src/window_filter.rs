@@ -8,8 +8,8 @@ use skald_model::{
     varint::{self, Reader},
 };
 use skald_segment::{
-    Level, ObjectWriter, PageFacts, Requirement, SectionIndex, SectionKey, TextFilters, UnitBuilder, UnitList,
-    UnitLookup, WriterOptions,
+    Level, ObjectWriter, PageFacts, Requirement, SectionIndex, SectionKey, TextFilters, UnitList, UnitLookup,
+    UnitWriter, WriterOptions,
 };
 
 /// The magic and the version of a list, see `docs/format/window-filters.md`.
@@ -85,7 +85,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
 
 fn unit(sections: u64) -> Vec<u8> {
     let objects: Vec<_> = (0..sections).map(section).collect();
-    let mut builder = UnitBuilder::default();
+    let mut builder = UnitWriter::default();
     (0..).zip(&objects).for_each(|(id, (_, index))| builder.add_section(id, index));
     let mut transposer = builder.transpose();
     for (id, area) in transposer.areas() {

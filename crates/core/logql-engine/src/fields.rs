@@ -4,7 +4,7 @@
 //! parser finds, storage asks about whole shapes instead. It then groups the rows by the values that were named, and the
 //! ordinary stages run on one line for each group. Naming an unnecessary value only costs time.
 //!
-//! - `plan`: the sources and the role of each label, from one backward pass over the pipeline.
+//! - `roles`: the sources and the role of each label, from one backward pass over the pipeline.
 //! - `parser`: the line that a parser reads, and the labels that it may set.
 //! - `label_test`: the filters on one label, which storage applies to a column before it groups rows.
 //! - `wanted`: the paths that the query reads, by which storage finds its columns.
@@ -31,12 +31,12 @@ mod outline;
 mod packed;
 mod pairs;
 mod parser;
-mod plan;
 mod probe;
 mod reach;
 mod regex_groups;
 mod regex_program;
 mod regexp_forms;
+mod roles;
 mod search;
 mod shape_regex;
 mod slot_bytes;
@@ -65,12 +65,12 @@ use skald_model::{
 use any_format::AnyFormat;
 use inner_shape::InnerShape;
 use label_test::LabelTestExec;
-pub use locate::{FieldLocator, Located, LocatedField};
+pub use locate::{FieldLocator, LocatedField, LocatedFields};
 use marks::slots_in;
 use parser::Input;
-pub use plan::FieldPlan;
-use plan::{Sample, TextParser};
 use probe::{Probe, Probed};
+pub use roles::FieldPlan;
+use roles::{Sample, TextParser};
 use search::ColumnSearch;
 use slot_bytes::SlotBytes;
 

@@ -8,20 +8,20 @@
 //! 2. [`eval`]: [`LogEvaluator`] produces [`LogEntries`], and [`MetricEvaluator`] produces a [`MetricResult`] with the
 //!    operators in `metric`. Both charge their memory to a [`Budget`](skald_logql::Budget), and can run without
 //!    [`Optimizations`](skald_logql::Optimizations).
-//! 3. [`plan`]: distributes a query over shards of its streams, and explains it.
+//! 3. [`distribute`]: distributes a query over shards of its streams, and explains it.
 //!
 //! If a change gives a query another result, raise [`SEMANTICS_VERSION`](skald_logql::SEMANTICS_VERSION).
 
+pub mod distribute;
 mod entries;
 pub mod eval;
 mod fields;
 mod metric;
-pub mod plan;
 
 pub use entries::{LogEntries, LogEntry, Pairs};
 pub use eval::{
     EncodedSeries, LogEvaluator, LogParams, MetricEvaluator, MetricParams, MetricResult, RangeNeed, RowCounts, Sample,
     Series,
 };
-pub use fields::{FieldLocator, FieldPlan, FieldQuery, Located, LocatedField};
+pub use fields::{FieldLocator, FieldPlan, FieldQuery, LocatedField, LocatedFields};
 pub use metric::Counted;

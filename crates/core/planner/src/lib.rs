@@ -13,9 +13,9 @@
 mod classes;
 mod cost;
 mod counter;
+mod divide;
 mod need;
 mod piece;
-mod plan;
 mod presence;
 mod table;
 #[cfg(test)]
@@ -23,8 +23,8 @@ mod tests;
 
 pub use cost::{BatchedPage, StoreCost, total_bytes};
 pub use counter::{Counter, Sum};
+pub use divide::{plan, plan_counts};
 pub use need::Need;
 pub use piece::{Action, Piece, Reason};
-pub use plan::{plan, plan_counts};
 pub use presence::{Presence, presence};
 pub use table::{Size, Slice, StreamTable};

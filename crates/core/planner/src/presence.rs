@@ -4,9 +4,9 @@ use skald_model::Labels;
 use skald_retention::Visible;
 
 use crate::{
+    divide::plan,
     need::Need,
     piece::{Action, Piece, Reason},
-    plan::plan,
     table::{Size, Slice, StreamTable},
 };
 

@@ -325,7 +325,7 @@ fn print_lookups(object: &Bytes) {
 }
 
 fn open(object: &Bytes) -> (Directory, SectionIndex) {
-    let Located::Directory(directory) = Directory::locate(object, object.len() as u64).unwrap() else {
+    let DirectoryRead::Directory(directory) = Directory::locate(object, object.len() as u64).unwrap() else {
         unreachable!("all bytes are at hand")
     };
     let entry = &directory.sections[0];

@@ -12,11 +12,11 @@
 //! - [`PageReader`]: runs a [`PageOperation`] on a page, or names the bytes that it lacks. It searches and groups rows by
 //!   their fields, without restoring the lines.
 //! - [`FilterPlan`]: finds the pages that can contain a matching line.
-//! - [`UnitBuilder`], [`UnitLookup`]: the same for many sections at once, without their indexes.
+//! - [`UnitWriter`], [`UnitLookup`]: the same for many sections at once, without their indexes.
 //! - [`WordQuery`], [`VocabularyLookup`]: the rows that have a word, from the full-text index.
 //! - [`SketchPlan`]: the fields of pages with their types and numbers of values, without reading the pages.
 //! - [`Histogram`]: rows and bytes by stream, minute and level, from the index alone.
-//! - [`Summary`], [`SummaryBuilder`]: the streams and counts of all sections of a window, as an object of its own.
+//! - [`Summary`], [`SummaryWriter`]: the streams and counts of all sections of a window, as an object of its own.
 //! - [`sort_rows`], [`merge()`]: sort and deduplicate rows.
 //! - [`verify()`], [`describe()`]: check a whole object, and describe it for people.
 //! - [`Walk`]: the rows that are left of a damaged object, and those that are lost.
@@ -61,8 +61,8 @@ pub use encoding::codec::Codec;
 pub use error::{Fault, Location, SegmentError, WriteError};
 pub use execute::{Matching, Selection};
 pub use indexes::filter::{
-    FilterPlan, FilterResult, PageFacts, Requirement, TextFilters, Transposer, Unit, UnitBuilder, UnitExtent, UnitList,
-    UnitLookup, UnitRun, Verdict,
+    FilterPlan, FilterResult, PageFacts, Requirement, TextFilters, Transposer, Unit, UnitExtent, UnitList, UnitLookup,
+    UnitRun, UnitWriter, Verdict,
 };
 pub use indexes::full_text::{FullTextCheck, FullTextIndex, PageHits, PostingLookup, VocabularyLookup, WordQuery};
 pub use indexes::histogram::{Histogram, HistogramCell};
@@ -72,14 +72,14 @@ pub use inspect::describe::{ColumnShare, Description, describe};
 pub use inspect::verify::{Verification, verify, verify_checksums};
 pub use inspect::walk::{DamagedRows, Finding, Walk};
 pub use object::adopt::is_worth_adopting;
-pub use object::directory::{CommitInfo, Directory, Located, Receipt};
+pub use object::directory::{CommitInfo, Directory, DirectoryRead, Receipt};
 pub use object::entry::{Level, SectionEntry, SectionKey};
 pub use object::label_filter::LabelFilter;
 pub use object::page::{Chunk, Column, PageMeta};
 pub use plan::Precision;
 pub use read::{
-    ColumnPage, Found, Grouped, Groups, Inspect, Lines, Matches, MissingRanges, PageGroups, PageOperation, PageReader,
-    Reply,
+    ColumnPage, Grouped, Groups, Inspect, Lines, Matches, MatchingRows, MissingRanges, PageGroups, PageOperation,
+    PageReader, Reply,
 };
 pub use rows::merge::{Merge, MergeStats, RowSource, merge};
 pub use rows::sort::{SortedRows, sort_rows};
@@ -90,7 +90,7 @@ pub use select::{
     Columns, LineSelection, MetadataSelection, PageFeatures, PageRead, ReadPlan, Reduction, RowTest, SketchPlan,
     plan_read, plan_streams,
 };
-pub use summary::{Resolution, SectionSpan, Summary, SummaryBuilder, is_worth_summarising};
+pub use summary::{Resolution, SectionSpan, Summary, SummaryWriter, is_worth_summarising};
 pub use write::group::{FLUSHED_GROUP_BYTES, GROUP_BYTES};
 pub use write::{Arrivals, GROWN_PAGE_BYTES, ObjectWriter, PACK_BYTES, WriterOptions};
 

@@ -31,7 +31,7 @@
 //!
 //! # Reading path
 //!
-//! 1. `crates/core/logql-engine/src/fields/plan/backward.rs`: `run()` goes from the result of a query back to the stored
+//! 1. `crates/core/logql-engine/src/fields/roles/backward.rs`: `run()` goes from the result of a query back to the stored
 //!    line, and gives each label its role. That holds for all pages.
 //! 2. [`crate::plan::query`]: `plan()` lists the steps of planning one page.
 //! 3. [`crate::plan::paths`]: `paths()` looks up the columns of those labels in the page's path index.

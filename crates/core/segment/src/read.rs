@@ -10,5 +10,5 @@ mod operations;
 mod reader;
 
 pub use column_page::ColumnPage;
-pub use operations::{Found, Grouped, Groups, Inspect, Lines, Matches, PageGroups, PageOperation};
+pub use operations::{Grouped, Groups, Inspect, Lines, Matches, MatchingRows, PageGroups, PageOperation};
 pub use reader::{MissingRanges, PageReader, Reply};

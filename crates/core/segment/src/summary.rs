@@ -3,18 +3,18 @@
 //! A summary names its sections and is derived from nothing else, so it is true for as long as they are in the catalog.
 //! `docs/format/summary.md` specifies the bytes.
 
-mod builder;
 mod header;
 #[cfg(test)]
 mod tests;
+mod write;
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use skald_model::{TimeRange, TimeSet, Timestamp};
 
-pub use builder::SummaryBuilder;
 pub use header::SectionSpan;
+pub use write::SummaryWriter;
 
 use crate::{
     encoding::{

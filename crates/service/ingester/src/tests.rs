@@ -40,7 +40,7 @@ use skald_memory::Memory;
 use skald_model::{CommitVector, Labels, Rows, StreamBatchBuilder, Timestamp};
 use skald_ring::{INGESTER_RING, RingConfig};
 use skald_runtime::{Clock, MonotonicClock};
-use skald_segment::{Columns, Directory, Located, SectionIndex, plan_read};
+use skald_segment::{Columns, Directory, DirectoryRead, SectionIndex, plan_read};
 use skald_server::Workers;
 use skald_wal::SyncMode;
 use skald_wire::{
@@ -273,7 +273,7 @@ fn rows_of_object(object: &Bytes) -> Vec<Row> {
 }
 
 fn pages_of_object(object: &Bytes) -> Vec<Rows> {
-    let Located::Directory(directory) = Directory::locate(object, object.len() as u64).unwrap() else {
+    let DirectoryRead::Directory(directory) = Directory::locate(object, object.len() as u64).unwrap() else {
         panic!("whole")
     };
     let mut found = Vec::new();

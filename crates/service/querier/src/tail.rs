@@ -8,7 +8,7 @@
 //! - `request`, `memory`, `deadline`, `connection`: parameters, limits, pings and the ways in which a tail ends.
 //! - `session`: the main loop. `replay` reads its first lines.
 //! - `link`, `feed`, `coverage`: the ingesters' streams, and the gaps in them.
-//! - `missed`, `plan`, `span`: reading a gap from storage. Rows that may be `hidden` take that way too.
+//! - `missed`, `pieces`, `span`: reading a gap from storage. Rows that may be `hidden` take that way too.
 //! - `output`, `seen`, `lines`, `message`, `cursor`: from rows to messages.
 
 mod connection;
@@ -23,7 +23,7 @@ mod memory;
 mod message;
 mod missed;
 mod output;
-mod plan;
+mod pieces;
 mod replay;
 mod request;
 mod seen;

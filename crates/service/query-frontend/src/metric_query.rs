@@ -10,7 +10,7 @@
 //!    divided if a querier finds them too large.
 //! 3. `crates/service/querier/src/exec/metric.rs`: `compile()` groups the range selectors that read the same rows, and
 //!    `read()` scans one snapshot for each group.
-//! 4. `crates/core/planner/src/plan.rs`: `plan()` takes out hidden rows, then duplicates, and gives the rest the
+//! 4. `crates/core/planner/src/divide.rs`: `plan()` takes out hidden rows, then duplicates, and gives the rest the
 //!    cheapest form that the query takes.
 //! 5. `crates/core/planner/src/counter.rs`: `divide()` finds the rows that a stream table or a histogram counts.
 //! 6. `crates/service/querier/src/snapshot/read/scan.rs`: `scan()` executes the plan. `count_in_indexes()` needs no

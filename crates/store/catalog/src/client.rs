@@ -22,7 +22,7 @@ use futures::{
 };
 use skald_blob::{BlobError, BlobMeta, BlobStore};
 use skald_model::{LogPosition, TenantId, Timestamp, Writer};
-use skald_segment::{Directory, Located, SUFFIX_BYTES};
+use skald_segment::{Directory, DirectoryRead, SUFFIX_BYTES};
 
 pub(crate) use self::commit::CREATE_ATTEMPTS;
 pub use self::{
@@ -384,11 +384,11 @@ impl Catalog {
         }
         let corrupt = |source| CatalogError::Segment { key: key.to_owned(), source };
         let mut located = Directory::locate(&suffix, size).map_err(corrupt)?;
-        if let Located::NeedMore(range) = located {
+        if let DirectoryRead::NeedMore(range) = located {
             let longer = self.store.get_range(key, range).await?;
             located = Directory::locate(&longer, size).map_err(corrupt)?;
         }
-        let Located::Directory(directory) = located else {
+        let DirectoryRead::Directory(directory) = located else {
             unreachable!("locate was given the bytes it requested");
         };
         Ok(Some(LogObject::Flushed(Arc::new(directory))))

@@ -9,7 +9,7 @@ use std::{
 };
 
 use skald_catalog::{Content, DeleteRequest, Entry, keys};
-use skald_segment::{Directory, Located, SectionEntry};
+use skald_segment::{Directory, DirectoryRead, SectionEntry};
 
 use super::{Violations, objects::Objects};
 use crate::{
@@ -122,7 +122,9 @@ fn is_deleted(row: &Row, request: &DeleteRequest, now_ms: i64) -> bool {
 /// The sections of a flushed object: empty for a SEAL, `None` if the object does not exist.
 fn flushed(objects: &Objects, key: &str) -> Option<Vec<Entry>> {
     let body = objects.get(key)?;
-    let Ok(Located::Directory(directory)) = Directory::locate(body, body.len() as u64) else { return Some(Vec::new()) };
+    let Ok(DirectoryRead::Directory(directory)) = Directory::locate(body, body.len() as u64) else {
+        return Some(Vec::new());
+    };
     let entry = |section| Entry::new(key.into(), section);
     Some(directory.sections.into_iter().map(entry).collect())
 }

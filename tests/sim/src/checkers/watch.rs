@@ -5,7 +5,7 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 use bytes::Bytes;
 use skald_catalog::{Content, Root, decode_page, is_seal, keys};
 use skald_model::Writer;
-use skald_segment::{Directory, Located, SectionEntry};
+use skald_segment::{Directory, DirectoryRead, SectionEntry};
 
 use super::{Violations, fence::Fence, live::Live, logs::Logs, objects::Objects, roots::Roots, swap};
 use crate::rows::{Row, Section};
@@ -107,7 +107,7 @@ impl Watch {
         for object in keys.into_iter().filter(|key| key.starts_with("seg/") || key.starts_with("log/")) {
             let body = &self.objects.bodies[&*object];
             // A SEAL has no directory.
-            let Ok(Located::Directory(directory)) = Directory::locate(body, body.len() as u64) else { continue };
+            let Ok(DirectoryRead::Directory(directory)) = Directory::locate(body, body.len() as u64) else { continue };
             for section in &directory.sections {
                 let rows = self.objects.rows(&object, section);
                 found.extend(rows.iter().flat_map(|section| &section.rows).map(|row| (object.clone(), *row)));

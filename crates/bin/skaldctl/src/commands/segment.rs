@@ -8,7 +8,7 @@ use std::{
 };
 
 use anyhow::{Context, anyhow, ensure};
-use skald_segment::{Directory, Located, SUFFIX_BYTES, SectionIndex, describe, verify};
+use skald_segment::{Directory, DirectoryRead, SUFFIX_BYTES, SectionIndex, describe, verify};
 
 use crate::{
     bucket::{self, Object},
@@ -93,9 +93,9 @@ async fn directory(object: &mut Object) -> anyhow::Result<Directory> {
     loop {
         let bytes = object.read(suffix.clone()).await?;
         match Directory::locate(&bytes, object.len)? {
-            Located::Directory(directory) => return Ok(directory),
-            Located::NeedMore(range) if range.start < suffix.start => suffix = range.start..object.len,
-            Located::NeedMore(range) => return Err(anyhow!("its directory at {range:?} cannot be reached")),
+            DirectoryRead::Directory(directory) => return Ok(directory),
+            DirectoryRead::NeedMore(range) if range.start < suffix.start => suffix = range.start..object.len,
+            DirectoryRead::NeedMore(range) => return Err(anyhow!("its directory at {range:?} cannot be reached")),
         }
     }
 }

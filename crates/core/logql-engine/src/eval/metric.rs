@@ -55,7 +55,7 @@ impl MetricEvaluator {
         Self::compile(expr, None, limit.clamp(RANGE_SERIES_MAX, AGGREGATED_SERIES_MAX), params, optimizations)
     }
 
-    /// Compiles a [leaf](crate::plan::Leaf) of a query, whose series need only the labels in `kept`, if any.
+    /// Compiles a [leaf](crate::distribute::Leaf) of a query, whose series need only the labels in `kept`, if any.
     ///
     /// # Errors
     /// Same as [`MetricEvaluator::new`].
@@ -207,7 +207,7 @@ impl MetricEvaluator {
         build_result(&expr, value, steps, &params)
     }
 
-    /// Returns the result of a [leaf](crate::plan::Leaf) for its merge, without a limit on its series.
+    /// Returns the result of a [leaf](crate::distribute::Leaf) for its merge, without a limit on its series.
     ///
     /// # Errors
     /// The query is a scalar, vector matching fails, or the budget is exceeded.

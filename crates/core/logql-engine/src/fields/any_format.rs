@@ -4,8 +4,8 @@ use skald_logql::field_names;
 use skald_model::{Hidden, LineCondition, LineShape, PathUse, PathValue, ShapeUse};
 
 use super::{
-    locate::{FieldLocator, Located, PathField, excerpt_of, members_of, slots_of},
-    plan::FieldPlan,
+    locate::{FieldLocator, LocatedFields, PathField, excerpt_of, members_of, slots_of},
+    roles::FieldPlan,
 };
 
 /// The labels that a query takes from `| fields`.
@@ -45,7 +45,7 @@ impl AnyFormat {
 
     /// Returns `None` if the query needs whole lines. `taken` is as for [`FieldPlan::role`].
     pub(super) fn uses(&mut self, plan: &FieldPlan, taken: &[String], shape: &dyn LineShape) -> Option<ShapeUse> {
-        let Located { fields, hidden } = self.locator.locate(Some(shape));
+        let LocatedFields { fields, hidden } = self.locator.locate(Some(shape));
         if hidden == Some(Hidden::Anywhere) {
             return None;
         }

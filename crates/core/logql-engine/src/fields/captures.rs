@@ -9,7 +9,7 @@ use memchr::memmem;
 use skald_logql::syntax::pattern::PatternToken;
 use skald_model::{ExampleLine, ExampleValue, LineShape, ShapeUse};
 
-use super::plan::{FieldPlan, Role};
+use super::roles::{FieldPlan, Role};
 
 /// Limit on the values that are tried for one shape in one page. Each costs about as much as five lines.
 const TRIED_VALUES_MAX: usize = 32;

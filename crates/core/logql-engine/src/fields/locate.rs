@@ -56,7 +56,7 @@ impl LocatedField {
 
 /// The fields of one shape in one page.
 #[derive(Debug, Default)]
-pub struct Located<'a> {
+pub struct LocatedFields<'a> {
     /// The values that the shape shows, in the order of the reader.
     pub fields: Cow<'a, [LocatedField]>,
     /// The place of further ones, which may also come before these.
@@ -132,8 +132,8 @@ impl FieldLocator {
     }
 
     /// Returns the wanted fields of `shape`. `None` stands for the lines that have no shape.
-    pub fn locate(&mut self, shape: Option<&dyn LineShape>) -> Located<'_> {
-        let unknown = Located { fields: Cow::Borrowed(&[]), hidden: Some(self.unknown) };
+    pub fn locate(&mut self, shape: Option<&dyn LineShape>) -> LocatedFields<'_> {
+        let unknown = LocatedFields { fields: Cow::Borrowed(&[]), hidden: Some(self.unknown) };
         let Some(shape) = shape else { return unknown };
         let mut located = match shape.kind() {
             LineKind::Json => self.in_json(shape),
@@ -147,17 +147,17 @@ impl FieldLocator {
         located.take_if(|located| located.fields.iter().all(fits)).unwrap_or(unknown)
     }
 
-    fn in_json(&mut self, shape: &dyn LineShape) -> Option<Located<'_>> {
+    fn in_json(&mut self, shape: &dyn LineShape) -> Option<LocatedFields<'_>> {
         let number = self.number_of(shape);
         let JsonShape { fields, wrapped_text } = &self.shapes[number];
         let fields = fields.as_deref()?;
         let Some(marked) = wrapped_text.as_ref().filter(|_| self.reads_wrapped_text) else {
-            return Some(Located { fields: fields.into(), hidden: None });
+            return Some(LocatedFields { fields: fields.into(), hidden: None });
         };
         let inner = InnerShape::new(marked, &SlotBytes::new(shape));
         Some(match inner.and_then(|inner| text::locate(&inner, &self.wanted, None)) {
-            Some(inner) => Located { fields: [fields, &inner.fields].concat().into(), hidden: inner.hidden },
-            None => Located { fields: fields.into(), hidden: Some(self.unknown) },
+            Some(inner) => LocatedFields { fields: [fields, &inner.fields].concat().into(), hidden: inner.hidden },
+            None => LocatedFields { fields: fields.into(), hidden: Some(self.unknown) },
         })
     }
 

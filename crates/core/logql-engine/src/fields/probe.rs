@@ -26,7 +26,7 @@ use super::{
     outline::Outline,
     pairs::PairConditions,
     parser::{Input, Parser},
-    plan::{FieldPlan, Role},
+    roles::{FieldPlan, Role},
     slot_bytes::SlotBytes,
     within_values::{hides_pair, logfmt_keys, may_look_into, may_use_pairs, members_read, stray_pairs},
 };

@@ -7,8 +7,8 @@ use std::{collections::BTreeSet, ops::Range};
 use skald_model::{ExampleLine, LineKind, LineShape, ShapeUse, coverage::Mark};
 
 use super::{
-    plan::FieldPlan,
     regexp_forms::RegexpForms,
+    roles::FieldPlan,
     shape_regex::{self, ShapeRegex, Symbol, Undecided},
 };
 

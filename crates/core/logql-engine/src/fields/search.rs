@@ -9,7 +9,7 @@ use skald_model::{
 };
 
 use super::{
-    locate::{FieldLocator, Located, LocatedField, PathField, excerpt_of, members_of, slots_of},
+    locate::{FieldLocator, LocatedField, LocatedFields, PathField, excerpt_of, members_of, slots_of},
     slot_bytes::SlotBytes,
     wanted,
 };
@@ -62,7 +62,7 @@ impl Searcher for ColumnSearch {
 
     fn locations(&mut self, term: usize, shape: Option<&dyn LineShape>) -> FieldLocations {
         let (names, locator) = &mut self.locators[term];
-        let Located { fields, hidden } = locator.locate(shape);
+        let LocatedFields { fields, hidden } = locator.locate(shape);
         let shown = match &fields[..] {
             [] => Shown::Nothing,
             [field] if let Some(slot) = field.slot() => Shown::Slot(slot),

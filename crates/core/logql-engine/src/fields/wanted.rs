@@ -10,7 +10,7 @@ use skald_logql::{
 };
 use skald_model::{Wanted, WantedPaths};
 
-use super::{parser::Input, plan::FieldPlan};
+use super::{parser::Input, roles::FieldPlan};
 
 impl FieldPlan {
     /// Returns whether its parsers or its search find their columns by their paths.

@@ -9,7 +9,7 @@ use skald_model::LineCondition;
 
 use super::{
     parser::Input,
-    plan::{FieldPlan, LabelUse, Sample},
+    roles::{FieldPlan, LabelUse, Sample},
 };
 
 /// The first bytes of the non-ASCII spaces, which are trimmed from keys.

@@ -12,7 +12,7 @@ use skald_logql_oracle::{
 };
 use skald_model::{CommitVector, Direction, GroupedRows, LineCondition, Rows, TenantId, TimeSet, Timestamp};
 use skald_segment::{
-    Column, Columns, Directory, Grouped, Groups, Level, LineSelection, Lines, Located, ObjectWriter, PageGroups,
+    Column, Columns, Directory, DirectoryRead, Grouped, Groups, Level, LineSelection, Lines, ObjectWriter, PageGroups,
     PageOperation, PageRead, PageReader, Precision, SectionEntry, SectionIndex, SectionKey, WriterOptions, plan_read,
     plan_streams,
 };
@@ -138,7 +138,7 @@ fn data(seed: &Seed, coverage: &mut Coverage) -> (Vec<Row>, Rows, Stored) {
 
 /// Returns the rows of one section of [`FORMAT_1`].
 fn of_format_1(number: usize) -> (Vec<Row>, Rows, Stored) {
-    let Ok(Located::Directory(directory)) = Directory::locate(&FORMAT_1, FORMAT_1.len() as u64) else { panic!() };
+    let Ok(DirectoryRead::Directory(directory)) = Directory::locate(&FORMAT_1, FORMAT_1.len() as u64) else { panic!() };
     let stored = Stored::of_section(FORMAT_1, &directory.sections[number % directory.sections.len()]);
     let pages = stored.pages(Timestamp::MIN, Timestamp::MAX);
     assert!(pages.iter().any(PageRead::has_columns));

@@ -10,7 +10,7 @@ use skald_logql::{
         VectorMatching, VectorOp,
     },
 };
-use skald_logql_engine::{MetricEvaluator, MetricParams, plan::Distribution};
+use skald_logql_engine::{MetricEvaluator, MetricParams, distribute::Distribution};
 use skald_model::{RankOrder, Ranking, Timestamp};
 
 use crate::compare::{SECOND, cases};

@@ -3,7 +3,7 @@
 use skald_logql::{Budget, Expr, MetricExpr, Optimizations, QueryError, parse};
 use skald_logql_engine::{
     EncodedSeries, MetricEvaluator, MetricParams, MetricResult,
-    plan::{Distribution, Leaf, Merge},
+    distribute::{Distribution, Leaf, Merge},
 };
 use skald_logql_oracle::{
     generate::{self, Choices, Coverage, Queries},

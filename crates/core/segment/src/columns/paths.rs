@@ -68,7 +68,7 @@ impl Syntax {
 
 /// The head of a column, and the place of its stored parts.
 #[derive(Clone, Debug)]
-pub(crate) struct Located {
+pub(crate) struct ColumnLocation {
     pub(crate) chunk: Option<Column>,
     pub(crate) offset: u32,
     pub(crate) head: Bytes,
@@ -76,7 +76,7 @@ pub(crate) struct Located {
     pub(crate) in_pool: usize,
 }
 
-impl Located {
+impl ColumnLocation {
     /// Returns a reader of its head, which a stored index has listed.
     pub(crate) fn reader(&self) -> Option<HeadReader<'_>> {
         let chunk = self.chunk.map(|chunk| if let Column::Payload(number) = chunk { number } else { EXTRACTED });
@@ -95,7 +95,7 @@ pub(crate) enum Source {
     /// The column with this number in the description.
     Described(usize),
     /// A column of the stored index. It has a cell in exactly the rows of its member.
-    Listed(Located),
+    Listed(ColumnLocation),
 }
 
 impl Source {
@@ -124,7 +124,7 @@ pub(crate) struct Member {
     /// The codes whose rows have it, ascending.
     pub(crate) codes: Vec<u16>,
     /// The bits that tell which of these rows have it, unless all do.
-    pub(crate) presence: Option<Located>,
+    pub(crate) presence: Option<ColumnLocation>,
 }
 
 impl Member {
@@ -160,9 +160,9 @@ impl Member {
 pub(crate) struct CommonColumns {
     /// The number of codes, including the code of whole lines.
     pub(crate) code_count: usize,
-    pub(crate) codes: Located,
-    pub(crate) whole_lines: Option<Located>,
-    pub(crate) pool: Option<Located>,
+    pub(crate) codes: ColumnLocation,
+    pub(crate) whole_lines: Option<ColumnLocation>,
+    pub(crate) pool: Option<ColumnLocation>,
 }
 
 impl CommonColumns {
@@ -186,7 +186,7 @@ pub(crate) struct Lookup {
 
 impl PageHead<'_> {
     /// Returns the head of a column, and the place of its parts.
-    pub(crate) fn located(&self, column: usize) -> Option<Located> {
+    pub(crate) fn located(&self, column: usize) -> Option<ColumnLocation> {
         self.located_at(self.columns.offsets.columns[column], |head| ColumnHead::take(head).map(drop))
     }
 
@@ -202,11 +202,15 @@ impl PageHead<'_> {
     }
 
     /// Returns the bytes that `skip` reads at `place`.
-    fn located_at(&self, place: HeadPosition, skip: impl FnOnce(&mut HeadReader<'_>) -> Option<()>) -> Option<Located> {
+    fn located_at(
+        &self,
+        place: HeadPosition,
+        skip: impl FnOnce(&mut HeadReader<'_>) -> Option<()>,
+    ) -> Option<ColumnLocation> {
         let mut head = HeadReader::of_column(self.fields.head, self.fields.format, place)?;
         skip(&mut head)?;
         let bytes = place.position as usize..head.reader.position();
         let head = self.fields.head[bytes].to_vec().into();
-        Some(Located { chunk: place.chunk.map(Column::Payload), offset: place.offset, head, in_pool: 0 })
+        Some(ColumnLocation { chunk: place.chunk.map(Column::Payload), offset: place.offset, head, in_pool: 0 })
     }
 }

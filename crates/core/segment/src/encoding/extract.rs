@@ -12,8 +12,8 @@ mod search;
 
 use skald_model::varint;
 
-use ids::{Found, Seen};
-pub(crate) use join::{Located, join, join_part};
+use ids::{FoundIdentifier, Seen};
+pub(crate) use join::{LocatedText, join, join_part};
 use numbers::NumberExtractor;
 pub(crate) use search::{find, fold_case, has_odd_cases, stable_parts};
 
@@ -47,7 +47,7 @@ pub(crate) struct Extractor {
     pub(crate) ids: Vec<u8>,
     /// Numbers, column by column.
     pub(crate) numbers: Vec<u8>,
-    found: Vec<Found>,
+    found: Vec<FoundIdentifier>,
     seen: Vec<Seen>,
     /// The lines with identifiers replaced by markers.
     rest: Vec<u8>,
@@ -132,7 +132,7 @@ impl Extractor {
 }
 
 /// Writes the header of the text: the identifier marker, and the count and kinds of the identifiers.
-fn put_kinds(out: &mut Vec<u8>, marker: u8, found: &[Found]) {
+fn put_kinds(out: &mut Vec<u8>, marker: u8, found: &[FoundIdentifier]) {
     out.push(marker);
     varint::put_u64(out, found.len() as u64);
     match found.first() {
@@ -283,7 +283,7 @@ mod tests {
                 let start = start.index(lines.len());
                 let span = start..lines.len().min(start + len);
                 let needle = &lines[span.clone()];
-                let located = Located::new(&extractor.text, &extractor.ids, numbers, span.end).unwrap();
+                let located = LocatedText::new(&extractor.text, &extractor.ids, numbers, span.end).unwrap();
                 let mut restored = Vec::new();
                 located.restore(span.clone(), &mut restored).unwrap();
                 prop_assert_eq!(restored, needle);
@@ -298,7 +298,7 @@ mod tests {
         #[test]
         fn hostile_parts_never_panic(text in prop::collection::vec(0u8..4, 0..60), ids in prop::collection::vec(any::<u8>(), 0..60), numbers in prop::collection::vec(0u8..4, 0..60), len in 0usize..200) {
             let _ = join(&text, &ids, &numbers, len);
-            if let Ok(located) = Located::new(&text, &ids, &numbers, len / 4) {
+            if let Ok(located) = LocatedText::new(&text, &ids, &numbers, len / 4) {
                 let _ = located.restore(len / 8..len / 4, &mut Vec::new());
             }
         }

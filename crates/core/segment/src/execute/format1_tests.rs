@@ -12,7 +12,7 @@ use skald_model::{ColumnBuilder, LineCondition};
 
 use super::{OpenPage, Selection};
 use crate::{
-    Column, Directory, Located, SectionIndex,
+    Column, Directory, DirectoryRead, SectionIndex,
     columns::{
         PageFields, PlannedFields,
         encoding::{ColumnHead, Payloads},
@@ -34,7 +34,7 @@ struct StoredPage {
 fn pages() -> Vec<StoredPage> {
     let object = Bytes::from_static(LINES);
     let cut = |range: Range<u64>| object.slice(range.start as usize..range.end as usize);
-    let Ok(Located::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { panic!() };
+    let Ok(DirectoryRead::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { panic!() };
     let mut pages = Vec::new();
     for entry in &directory.sections {
         let index = SectionIndex::decode(entry, &cut(entry.index.clone())).unwrap();

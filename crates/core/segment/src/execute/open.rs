@@ -10,7 +10,7 @@ use crate::{
         CELLS_MAX,
         encoding::{ColumnHead, HeadText, LoadedColumn, Objects, Payloads},
         page_head::{ColumnSizes, MALFORMED, PageHead, take_codes},
-        paths::{CommonColumns, Located},
+        paths::{ColumnLocation, CommonColumns},
     },
     encoding::{buffer::OutputBuffer, format::EXPANDED_BYTES_MAX},
     error::Fault,
@@ -71,7 +71,7 @@ pub(crate) struct OpenPage<'a> {
     /// The loaded columns of the description, by their numbers, and all others.
     described: Vec<Option<Rc<Values<'a>>>>,
     others: Vec<(ColumnHandle, Rc<Values<'a>>)>,
-    ranks: Vec<(Arc<Located>, Rc<[u32]>)>,
+    ranks: Vec<(Arc<ColumnLocation>, Rc<[u32]>)>,
     pool: Option<LoadedColumn>,
     loaded_cells: usize,
 }
@@ -253,7 +253,7 @@ impl<'a> OpenPage<'a> {
         Ok(self.values(stored, head, page.fields.head.into()))
     }
 
-    fn load_listed(&mut self, located: &Located, holders: &Holders) -> Result<Values<'a>, Fault> {
+    fn load_listed(&mut self, located: &ColumnLocation, holders: &Holders) -> Result<Values<'a>, Fault> {
         let count = match self.ranks(holders)? {
             Some(ranks) => ranks[ranks.len() - 1] as usize,
             None => self.count(holders)?,

@@ -9,7 +9,7 @@ use super::Selection;
 use crate::{
     encoding::{
         chunk_encoding::{self, MetadataValues, numbers},
-        extract::{self, Located},
+        extract::{self, LocatedText},
         format::VALUE_BYTES_MAX,
     },
     error::Fault,
@@ -75,7 +75,7 @@ impl TextPage {
     /// of the page's `rows` should be restored.
     pub(super) fn find(&self, condition: &LineCondition, rows: usize) -> Option<Vec<usize>> {
         let text = self.line_bytes.as_ref().or(self.line_text.as_ref())?;
-        let has_fitting_size = (SEARCHED_BYTES_MIN..=Located::TEXT_BYTES_MAX).contains(&text.len());
+        let has_fitting_size = (SEARCHED_BYTES_MIN..=LocatedText::TEXT_BYTES_MAX).contains(&text.len());
         let hits_max = if has_fitting_size { rows / FEW_ROWS_DIVISOR } else { 0 };
         extract::find(text, condition, self.line_bytes.is_none(), hits_max)
     }
@@ -91,7 +91,7 @@ impl TextPage {
         let [text, ids, numbers] =
             [&self.line_text, &self.identifiers, &self.numbers].map(|part| part.as_deref().unwrap_or_default());
         let until = selection.rows().last().map_or(0, |&row| ends[row as usize]);
-        let located = Located::new(text, ids, numbers, until as usize)?;
+        let located = LocatedText::new(text, ids, numbers, until as usize)?;
         keep_rows_at(hits.iter().filter_map(|&hit| located.offset_in_lines(hit)), ends, selection);
 
         let lines = selection.rows().iter().map(|&row| bytes_of(ends, row as usize..row as usize + 1));

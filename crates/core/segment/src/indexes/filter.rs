@@ -20,8 +20,8 @@
 //!
 //! `starts` finds the sequences of a page that yield keys, and `scan` computes these keys.
 //!
-//! `writer` interleaves the tables of all pages in stripes (`header`), so that looking up one key in a whole section
-//! reads a few KB. `needles` turns a condition into keys, and `probe` turns the keys into the stripes to read and the
+//! `write` interleaves the tables of all pages in stripes (`header`), so that looking up one key in a whole section
+//! reads a few KB. `needles` turns a condition into keys, and `lookup` turns the keys into the stripes to read and the
 //! pages that pass. `window` does the same for the tables of many sections at once.
 
 #[cfg(target_arch = "x86_64")]
@@ -30,24 +30,24 @@ mod blocks;
 mod grams;
 mod header;
 mod keys;
+mod lookup;
 mod needles;
-mod probe;
 mod ribbon;
 mod scan;
 mod spellings;
 mod starts;
 mod values;
 mod window;
-mod writer;
+mod write;
 
 pub(crate) use header::FilterHeader;
-pub(crate) use probe::FilteredSection;
-pub use probe::{FilterPlan, FilterResult};
+pub(crate) use lookup::FilteredSection;
+pub use lookup::{FilterPlan, FilterResult};
 pub(crate) use window::SectionFilters;
 pub use window::{
-    PageFacts, Requirement, Transposer, Unit, UnitBuilder, UnitExtent, UnitList, UnitLookup, UnitRun, Verdict,
+    PageFacts, Requirement, Transposer, Unit, UnitExtent, UnitList, UnitLookup, UnitRun, UnitWriter, Verdict,
 };
-pub(crate) use writer::FilterWriter;
+pub(crate) use write::FilterWriter;
 
 /// The text filters to build for an object.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -6,7 +6,7 @@
 //!
 //! - `mask`: the words of a line. `grams`: the Bloom filter of the words within random tokens, which masked lines leave out.
 //! - `vocabulary`, `codes`: the stored parts. `header`: the block of the section's index that locates them.
-//! - `writer` builds the index, `query` names the words to look up, `lookup` finds their rows, and `check` verifies all.
+//! - `write` builds the index, `query` names the words to look up, `lookup` finds their rows, and `check` verifies all.
 
 mod check;
 mod codes;
@@ -17,7 +17,7 @@ mod mask;
 mod query;
 mod row_set;
 mod vocabulary;
-mod writer;
+mod write;
 
 pub use check::FullTextCheck;
 pub use header::FullTextIndex;
@@ -25,4 +25,4 @@ pub use lookup::{PageHits, PostingLookup, VocabularyLookup};
 pub(crate) use query::ProfileLists;
 pub use query::WordQuery;
 pub(crate) use row_set::RowSet;
-pub(crate) use writer::FullTextWriter;
+pub(crate) use write::FullTextWriter;

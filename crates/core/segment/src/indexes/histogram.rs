@@ -8,7 +8,7 @@
 //! Like the range of a metric query, a minute excludes its start and includes its end. Ranges aligned to whole minutes
 //! therefore split no cell.
 
-mod count;
+mod write;
 
 use std::{ops::Range, sync::Arc};
 
@@ -17,7 +17,7 @@ use skald_model::{
     varint::{self, Reader},
 };
 
-pub(crate) use count::CellWriter;
+pub(crate) use write::CellWriter;
 
 use super::streams::Streams;
 use crate::error::Fault;

@@ -4,12 +4,12 @@
 //! *batch* with one sketch per key, and a batch grows until its sketches are a small share of its size.
 //!
 //! - `values`: the sketch of one key.
-//! - `writer`: collects the sketches of a section, and cuts its pages into batches.
+//! - `write`: collects the sketches of a section, and cuts its pages into batches.
 //! - `header`: the batches in a section's index.
 
 mod header;
 mod values;
-mod writer;
+mod write;
 
 use skald_model::varint::{self, Reader};
 
@@ -17,7 +17,7 @@ use crate::error::Fault;
 pub(crate) use header::SketchHeader;
 pub use values::ValueSketch;
 pub(crate) use values::{SketchBuilder, parsed_value};
-pub(crate) use writer::SketchWriter;
+pub(crate) use write::SketchWriter;
 
 /// The source of a sketch's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

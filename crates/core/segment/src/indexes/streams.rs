@@ -6,14 +6,14 @@
 //!
 //! - `dictionary`: names, values and schemas. `codes`: the columns of some streams. `numbering` makes both.
 //! - `block`: consecutive streams that are loaded together. A table of format 1 is a single block.
-//! - `table`: the loaded blocks. `select` and `group` work on it, with the selections of `set`.
+//! - `table`: the loaded blocks. `lookup` and `group` work on it, with the selections of `set`.
 
 pub(crate) mod block;
 pub(crate) mod codes;
 pub(crate) mod dictionary;
 mod group;
+pub(crate) mod lookup;
 pub(crate) mod numbering;
-pub(crate) mod select;
 mod set;
 mod table;
 
@@ -21,7 +21,7 @@ use skald_model::{Labels, TimeRange, Timestamp};
 
 pub use block::StreamBlock;
 pub use group::Grouping;
-pub use select::LabelTest;
+pub use lookup::LabelTest;
 pub use set::StreamSet;
 pub use table::{Stream, Streams};
 

@@ -9,7 +9,7 @@ use crate::{
     encoding::format::HEADER,
     error::{Fault, SegmentError},
     object::{
-        directory::{Directory, Located},
+        directory::{Directory, DirectoryRead},
         entry::SectionEntry,
     },
     section::SectionIndex,
@@ -36,8 +36,8 @@ pub fn verify(object: &Bytes) -> Verification {
         found.faults.push(Fault::NotASegment.at("header", 0));
     }
     let directory = match Directory::locate(object, object.len() as u64) {
-        Ok(Located::Directory(directory)) => directory,
-        Ok(Located::NeedMore(range)) => {
+        Ok(DirectoryRead::Directory(directory)) => directory,
+        Ok(DirectoryRead::NeedMore(range)) => {
             found.faults.push(Fault::Malformed("directory outside the object").at("trailer", range.start));
             return found;
         }

@@ -52,7 +52,7 @@ pub struct Directory {
 
 /// Result of [`Directory::locate`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Located {
+pub enum DirectoryRead {
     /// The given bytes contain the directory.
     Directory(Directory),
     /// The caller must fetch this range, which extends to the end of the object.
@@ -87,18 +87,18 @@ impl Directory {
     ///
     /// # Errors
     /// If the object is not a segment, is corrupt at its end, or has a later version.
-    pub fn locate(suffix: &[u8], object_len: u64) -> Result<Located, SegmentError> {
+    pub fn locate(suffix: &[u8], object_len: u64) -> Result<DirectoryRead, SegmentError> {
         let trailer_at = object_len.saturating_sub(TRAILER_BYTES);
         if object_len < HEADER.len() as u64 + TRAILER_BYTES || suffix.len() as u64 > object_len {
             return Err(Fault::NotASegment.at("trailer", trailer_at));
         }
         let Some(rest) = suffix.len().checked_sub(TRAILER_BYTES as usize) else {
-            return Ok(Located::NeedMore(trailer_at..object_len));
+            return Ok(DirectoryRead::NeedMore(trailer_at..object_len));
         };
         let range = trailer(&suffix[rest..], trailer_at).map_err(|fault| fault.at("trailer", trailer_at))?;
         let suffix_at = object_len - suffix.len() as u64;
         if range.start < suffix_at {
-            return Ok(Located::NeedMore(range.start..object_len));
+            return Ok(DirectoryRead::NeedMore(range.start..object_len));
         }
         let bytes = &suffix[(range.start - suffix_at) as usize..(range.end - suffix_at) as usize];
         let directory = decode(bytes).map_err(|fault| fault.at("directory", range.start))?;
@@ -107,7 +107,7 @@ impl Directory {
                 return Err(Fault::Malformed("a section lies outside the object").at("directory", range.start));
             }
         }
-        Ok(Located::Directory(directory))
+        Ok(DirectoryRead::Directory(directory))
     }
 }
 

@@ -87,11 +87,18 @@ enum Beside {
 /// A tested column whose head does not give all rows one outcome.
 struct Tested {
     number: usize,
-    /// The position of a member, or else the number of a column and its codes.
-    place: Result<usize, (usize, Vec<usize>)>,
+    place: Place,
     listed: Vec<Outcome>,
     /// True for texts, identifiers and addresses, which cost much to test one by one.
     is_searched: bool,
+}
+
+/// Where the values of a tested column are.
+enum Place {
+    /// The position of a member among the used paths.
+    Member(usize),
+    /// The number of a column, and the codes of the shapes that have it.
+    Column(usize, Vec<usize>),
 }
 
 /// A query's answers about the members and the shapes of a page, before any handle is made for them.
@@ -124,7 +131,7 @@ impl FieldUses {
                     uses.paths.is_doubtful(code) || member.codes.binary_search(&(code as u16)).is_err()
                 }),
                 Verdict::DropsAll(listed) | Verdict::Varies(listed) => {
-                    uses.tested.push(Tested::new(tested.test, Ok(position), listed, &column));
+                    uses.tested.push(Tested::new(tested.test, Place::Member(position), listed, &column));
                 }
             }
         }
@@ -172,7 +179,7 @@ impl FieldUses {
                 }
                 Verdict::Varies(listed) => listed,
             };
-            self.tested.push(Tested::new(test, Err((number, codes)), listed, column));
+            self.tested.push(Tested::new(test, Place::Column(number, codes), listed, column));
         }
         planner.codes.retain(|&code| !is_dropped[code]);
         Ok(())
@@ -219,8 +226,8 @@ impl FieldUses {
         let mut tests = Vec::with_capacity(tested.len());
         for Tested { number, place, listed, is_searched } in tested {
             let read = match place {
-                Ok(member) => first_columns[member].clone(),
-                Err((column, mut codes)) => {
+                Place::Member(member) => first_columns[member].clone(),
+                Place::Column(column, mut codes) => {
                     codes.retain(|code| doubtful.binary_search(code).is_ok());
                     let head = head.as_ref().filter(|_| !codes.is_empty());
                     head.map(|head| planner.inputs.column(head, column, &codes))
@@ -293,12 +300,7 @@ fn judge(column: &ColumnHead<'_>, texts: &[u8], test: usize, tests: &mut dyn Lab
 }
 
 impl Tested {
-    fn new(
-        number: usize,
-        place: Result<usize, (usize, Vec<usize>)>,
-        listed: Vec<Outcome>,
-        column: &ColumnHead<'_>,
-    ) -> Self {
+    fn new(number: usize, place: Place, listed: Vec<Outcome>, column: &ColumnHead<'_>) -> Self {
         use ColumnHead::{Addresses, Identifiers, Pooled, Texts};
         Self {
             number,

@@ -10,7 +10,7 @@ use crate::{
     columns::{
         encoding::{ColumnHead, Payload},
         page_head::PageHead,
-        paths::{CommonColumns, Located, Member, Source},
+        paths::{ColumnLocation, CommonColumns, Member, Source},
     },
     error::{Fault, SegmentError},
     object::page::Column,
@@ -33,7 +33,7 @@ pub(crate) enum Place {
         members: Option<Arc<[String]>>,
     },
     /// In the stored path index.
-    Listed(Arc<(Located, Holders)>),
+    Listed(Arc<(ColumnLocation, Holders)>),
 }
 
 impl ColumnHandle {
@@ -88,12 +88,12 @@ impl<T: Copy> ByCode<T> {
 #[derive(Clone, Debug)]
 pub(crate) struct Holders {
     pub(crate) codes: Codes,
-    presence: Option<Arc<Located>>,
+    presence: Option<Arc<ColumnLocation>>,
 }
 
 impl Holders {
     /// Returns the bits that tell which rows of the codes have the member, unless all do.
-    pub(crate) fn presence(&self) -> Option<&Arc<Located>> {
+    pub(crate) fn presence(&self) -> Option<&Arc<ColumnLocation>> {
         self.presence.as_ref()
     }
 }
@@ -237,7 +237,7 @@ impl Inputs {
                     self.chunks.extend(self.common.as_ref().and_then(|common| common.pool.as_ref()?.chunk));
                 }
                 self.reads_timestamps |= decoded.reads_timestamps();
-                self.heap_bytes += size_of::<Located>() + located.head.len();
+                self.heap_bytes += size_of::<ColumnLocation>() + located.head.len();
                 ColumnHandle(Place::Listed(Arc::new((located.clone(), holders.clone()))))
             }
         }

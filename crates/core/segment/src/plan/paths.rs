@@ -17,7 +17,7 @@ use crate::{
         WHOLE_LINE,
         encoding::ColumnHead,
         page_head::{MALFORMED, PageHead},
-        paths::{Form, Located, Lookup, Member, Source, ValueType},
+        paths::{ColumnLocation, Form, Lookup, Member, Source, ValueType},
         shapes::MARK,
     },
     encoding::format::EXPANDED_BYTES_MAX,
@@ -97,7 +97,7 @@ impl QueryPlanner<'_, '_> {
         let listed = used.members.iter().flat_map(|(member, _)| listed_parts(member)).chain(shared);
         let chunks: Vec<Column> = listed.filter_map(|located| located.chunk).collect();
         let mut sources = used.members.iter().flat_map(|(member, _)| &member.sources);
-        let is_texts = |pool: &Located| matches!(pool.decode(), Some(ColumnHead::Texts { .. }));
+        let is_texts = |pool: &ColumnLocation| matches!(pool.decode(), Some(ColumnHead::Texts { .. }));
         if sources.any(|source| source.head(None).is_none())
             || common.whole_lines.as_ref().is_some_and(|lines| lines.decode().is_none())
             || !common.pool.iter().all(is_texts)
@@ -125,7 +125,7 @@ impl QueryPlanner<'_, '_> {
 }
 
 /// Returns the stored parts of a member that the index lists.
-fn listed_parts(member: &Member) -> impl Iterator<Item = &Located> {
+fn listed_parts(member: &Member) -> impl Iterator<Item = &ColumnLocation> {
     let columns = member.sources.iter().filter_map(|source| match source {
         Source::Listed(located) => Some(located),
         Source::Described(_) => None,

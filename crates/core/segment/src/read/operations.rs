@@ -41,7 +41,7 @@ pub struct Matches<'a> {
 }
 
 /// The answer to [`Matches`].
-pub struct Found {
+pub struct MatchingRows {
     /// The number of rows that were searched.
     pub searched: usize,
     /// The rows that may match.
@@ -50,7 +50,7 @@ pub struct Found {
 
 impl PageOperation for Matches<'_> {
     type Plan = (Precision, Option<SearchPlan>);
-    type Answer = Found;
+    type Answer = MatchingRows;
 
     fn plan(&mut self, planner: &mut PagePlanner<'_, '_>) -> Result<Self::Plan, SegmentError> {
         let (read, precision) = (planner.page.read, planner.times(self.precision)?);
@@ -60,7 +60,11 @@ impl PageOperation for Matches<'_> {
         Ok((precision, Some(planner.search(self.condition)?)))
     }
 
-    fn execute(&mut self, (precision, search): Self::Plan, page: FetchedPage<'_>) -> Result<Found, SegmentError> {
+    fn execute(
+        &mut self,
+        (precision, search): Self::Plan,
+        page: FetchedPage<'_>,
+    ) -> Result<MatchingRows, SegmentError> {
         let mut rows = page.read.select(page.fetched, precision)?;
         let searched = rows.len();
         if let Some(search) = search {
@@ -68,7 +72,7 @@ impl PageOperation for Matches<'_> {
                 .search(&search, &mut rows)
                 .map_err(|fault| page.read.fail_lines(fault))?;
         }
-        Ok(Found { searched, rows })
+        Ok(MatchingRows { searched, rows })
     }
 }
 

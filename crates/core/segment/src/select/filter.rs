@@ -4,7 +4,7 @@ use skald_model::{ColumnBuilder, LineCondition};
 
 use super::PageRead;
 use crate::{
-    indexes::filter::{FilterPlan, FilteredSection, SectionFilters, UnitBuilder},
+    indexes::filter::{FilterPlan, FilteredSection, SectionFilters, UnitWriter},
     object::page::{Chunk, Column, PageMeta},
     section::SectionIndex,
 };
@@ -54,7 +54,7 @@ impl FilterPlan {
     }
 }
 
-impl UnitBuilder {
+impl UnitWriter {
     /// Adds the section with this [id](crate::SectionSpan::id) and `index`. Sections must come in ascending order of ids.
     pub fn add_section(&mut self, id: u64, index: &SectionIndex) {
         let filters = index.filters.clone().map(|header| SectionFilters {

@@ -14,7 +14,7 @@ type Line = (&'static str, &'static str, i64, &'static [u8]);
 const FIRST: &[Line] = &[("api", "1", MINUTE, b"info"), ("api", "1", 60 * MINUTE + 1, b""), ("web", "1", 5, b"warn")];
 const SECOND: &[Line] = &[("api", "1", 60 * MINUTE, b"info"), ("api", "2", 7, b"warn"), ("api", "2", 9, b"info")];
 
-fn add(builder: &mut SummaryBuilder, object: &str, lines: &[Line], histogram: bool) {
+fn add(builder: &mut SummaryWriter, object: &str, lines: &[Line], histogram: bool) {
     let mut rows = RowsBuilder::new();
     for &(service, pod, time, level) in lines {
         let labels = Labels::from_pairs([("service_name", service), ("pod", pod)]);
@@ -34,7 +34,7 @@ fn add(builder: &mut SummaryBuilder, object: &str, lines: &[Line], histogram: bo
     }
 }
 
-fn finish(builder: SummaryBuilder) -> Summary {
+fn finish(builder: SummaryWriter) -> Summary {
     Summary::decode(&builder.finish().unwrap().into()).unwrap()
 }
 
@@ -56,11 +56,11 @@ fn histograms_rows_and_earlier_summaries_add_up_alike() {
     let inexact = TimeSet::union([(Timestamp(3), Timestamp(8))]);
     let cases = [(true, false), (true, true), (false, false), (false, true)];
     for (histogram, resumes) in cases {
-        let mut builder = SummaryBuilder::default();
+        let mut builder = SummaryWriter::default();
         add(&mut builder, "a", FIRST, histogram);
         builder.add_inexact(&inexact);
         if resumes {
-            builder = SummaryBuilder::resume(&finish(builder)).unwrap();
+            builder = SummaryWriter::resume(&finish(builder)).unwrap();
         }
         add(&mut builder, "b", SECOND, histogram);
         let summary = finish(builder);
@@ -76,14 +76,14 @@ fn histograms_rows_and_earlier_summaries_add_up_alike() {
 
 #[test]
 fn a_level_that_cannot_be_stored_makes_the_counts_inexact() {
-    let mut builder = SummaryBuilder::default();
+    let mut builder = SummaryWriter::default();
     add(&mut builder, "a", &[("api", "1", 5, b"\xff")], true);
     assert!(finish(builder).inexact().contains((Timestamp(5), Timestamp(6))));
 }
 
 #[test]
 fn a_summary_of_format_1_is_continued() {
-    let mut builder = SummaryBuilder::resume(&Summary::decode(&Bytes::from_static(FORMAT_1)).unwrap()).unwrap();
+    let mut builder = SummaryWriter::resume(&Summary::decode(&Bytes::from_static(FORMAT_1)).unwrap()).unwrap();
     add(&mut builder, "a", FIRST, true);
     let summary = finish(builder);
     assert_eq!(summary.sections().len(), 4 + 1);
@@ -92,7 +92,7 @@ fn a_summary_of_format_1_is_continued() {
 
 #[test]
 fn every_changed_or_missing_byte_is_noticed() {
-    let mut builder = SummaryBuilder::default();
+    let mut builder = SummaryWriter::default();
     add(&mut builder, "a", FIRST, true);
     [builder.finish().unwrap(), FORMAT_1.to_vec()].into_iter().for_each(check_damage);
 }
@@ -102,7 +102,7 @@ fn check_damage(bytes: Vec<u8>) {
         let mut changed = bytes.clone();
         changed[at] ^= 1;
         for damaged in [changed, bytes[..at].to_vec()] {
-            assert!(Summary::decode(&damaged.into()).and_then(|found| SummaryBuilder::resume(&found)).is_err(), "{at}");
+            assert!(Summary::decode(&damaged.into()).and_then(|found| SummaryWriter::resume(&found)).is_err(), "{at}");
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::columns::{
 
 /// A value in a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Found {
+pub(crate) struct FoundValue {
     pub(crate) start: usize,
     pub(crate) end: usize,
     pub(crate) ending: Ending,
@@ -19,7 +19,7 @@ pub(crate) struct Found {
 /// The parts of a JSON line that become values.
 pub(crate) trait Detail {
     /// Returns the object or array at `start` if it is one value. It lies within `depth` others.
-    fn container(&self, line: &[u8], start: usize, depth: u32) -> Option<Found>;
+    fn container(&self, line: &[u8], start: usize, depth: u32) -> Option<FoundValue>;
 
     /// Returns whether JSON that is the content of a string is taken apart too.
     fn opens_strings(&self) -> bool;
@@ -29,7 +29,7 @@ pub(crate) trait Detail {
 struct Full;
 
 impl Detail for Full {
-    fn container(&self, _: &[u8], _: usize, _: u32) -> Option<Found> {
+    fn container(&self, _: &[u8], _: usize, _: u32) -> Option<FoundValue> {
         None
     }
 
@@ -39,12 +39,12 @@ impl Detail for Full {
 }
 
 /// Writes the values of `line` to `found`, in order, and returns the kind of the line.
-pub(crate) fn parse(line: &[u8], found: &mut Vec<Found>) -> Kind {
+pub(crate) fn parse(line: &[u8], found: &mut Vec<FoundValue>) -> Kind {
     parse_in(&Full, line, found)
 }
 
 /// Like [`parse`], in the given `detail`.
-pub(crate) fn parse_in(detail: &impl Detail, line: &[u8], found: &mut Vec<Found>) -> Kind {
+pub(crate) fn parse_in(detail: &impl Detail, line: &[u8], found: &mut Vec<FoundValue>) -> Kind {
     parse_keyed(detail, line, found).unwrap_or_else(|| {
         found.clear();
         text(line, found);
@@ -53,7 +53,7 @@ pub(crate) fn parse_in(detail: &impl Detail, line: &[u8], found: &mut Vec<Found>
 }
 
 /// Like [`parse_in`], for JSON and `logfmt`. Returns `None` for other lines.
-pub(crate) fn parse_keyed(detail: &impl Detail, line: &[u8], found: &mut Vec<Found>) -> Option<Kind> {
+pub(crate) fn parse_keyed(detail: &impl Detail, line: &[u8], found: &mut Vec<FoundValue>) -> Option<Kind> {
     found.clear();
     if line.first() == Some(&b'{') && json::<false>(line, 0, detail, found).is_some() {
         return Some(Kind::Json);
@@ -63,7 +63,7 @@ pub(crate) fn parse_keyed(detail: &impl Detail, line: &[u8], found: &mut Vec<Fou
 }
 
 /// Encodes the shape of `line`, given the values `found` in it.
-pub(crate) fn write_shape(kind: Kind, line: &[u8], found: &[Found], out: &mut Vec<u8>) {
+pub(crate) fn write_shape(kind: Kind, line: &[u8], found: &[FoundValue], out: &mut Vec<u8>) {
     out.clear();
     let has_objects = found.iter().any(|value| value.ending == Ending::Object);
     out.push(if has_objects { Kind::Text } else { kind } as u8);
@@ -91,7 +91,12 @@ const DEPTH_MAX: u32 = 60;
 
 /// Parses a line that is exactly one JSON value from `start` on. Keys and `null` belong to the shape, so they are not
 /// values. If `NESTED`, the JSON is the content of a string, and so its quotes are escaped.
-fn json<const NESTED: bool>(line: &[u8], start: usize, detail: &impl Detail, found: &mut Vec<Found>) -> Option<()> {
+fn json<const NESTED: bool>(
+    line: &[u8],
+    start: usize,
+    detail: &impl Detail,
+    found: &mut Vec<FoundValue>,
+) -> Option<()> {
     // A stack of open containers, one bit each, with the innermost in the lowest bit: 1 for objects.
     let mut open = 0u64;
     let mut depth = 0;
@@ -157,23 +162,23 @@ fn json<const NESTED: bool>(line: &[u8], start: usize, detail: &impl Detail, fou
 }
 
 /// Adds the values of the JSON in the string whose content begins at `start`, or else the string. Returns its end.
-fn nested(line: &[u8], start: usize, found: &mut Vec<Found>) -> Option<usize> {
+fn nested(line: &[u8], start: usize, found: &mut Vec<FoundValue>) -> Option<usize> {
     let end = Ending::Quoted.find(line, start)?;
     // Container runtimes keep the line break.
     let content = line[..end].strip_suffix(b"\\n").unwrap_or(&line[..end]);
     let before = found.len();
     if json::<true>(content, start, &Full, found).is_none() {
         found.truncate(before);
-        found.push(Found { start, end, ending: Ending::Quoted });
+        found.push(FoundValue { start, end, ending: Ending::Quoted });
     }
     Some(end)
 }
 
 /// Adds the value that begins at `start` and returns its end, or `None` if there is no value of this kind.
 #[inline(always)]
-fn add_value(line: &[u8], start: usize, ending: Ending, found: &mut Vec<Found>) -> Option<usize> {
+fn add_value(line: &[u8], start: usize, ending: Ending, found: &mut Vec<FoundValue>) -> Option<usize> {
     let end = ending.find(line, start)?;
-    found.push(Found { start, end, ending });
+    found.push(FoundValue { start, end, ending });
     Some(end)
 }
 
@@ -196,7 +201,7 @@ fn skip_key<const NESTED: bool>(line: &[u8], at: usize) -> Option<usize> {
 }
 
 /// Parses `logfmt`: at least two pairs, possibly mixed with words without digits. Pairs must outnumber words.
-fn logfmt(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
+fn logfmt(line: &[u8], found: &mut Vec<FoundValue>) -> Option<()> {
     let mut pairs = 0;
     let mut words = 0;
     let mut at = 0;
@@ -226,13 +231,13 @@ fn logfmt(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
 }
 
 /// Adds the value after an equals sign and returns the offset after it.
-fn pair_value(line: &[u8], start: usize, found: &mut Vec<Found>) -> Option<usize> {
+fn pair_value(line: &[u8], start: usize, found: &mut Vec<FoundValue>) -> Option<usize> {
     match line.get(start) {
         None | Some(b' ') => Some(start),
         Some(b'"') => {
             let end = Ending::Quoted.find(line, start + 1)?;
             if end > start + 1 {
-                found.push(Found { start: start + 1, end, ending: Ending::Filled });
+                found.push(FoundValue { start: start + 1, end, ending: Ending::Filled });
             }
             matches!(line.get(end + 1), None | Some(b' ')).then_some(end + 1)
         }
@@ -241,21 +246,21 @@ fn pair_value(line: &[u8], start: usize, found: &mut Vec<Found>) -> Option<usize
 }
 
 /// Adds the quoted text that begins at `start`. The method, target and protocol of a request are separate values.
-pub(crate) fn add_phrase(line: &[u8], mut start: usize, found: &mut Vec<Found>) {
+pub(crate) fn add_phrase(line: &[u8], mut start: usize, found: &mut Vec<FoundValue>) {
     match phrase(line, start) {
         Some((Ending::Token, end)) => {
             for token in line[start..end].split(|&byte| byte == b' ') {
-                found.push(Found { start, end: start + token.len(), ending: Ending::Token });
+                found.push(FoundValue { start, end: start + token.len(), ending: Ending::Token });
                 start += token.len() + 1;
             }
         }
-        Some((ending, end)) => found.push(Found { start, end, ending }),
+        Some((ending, end)) => found.push(FoundValue { start, end, ending }),
         None => {}
     }
 }
 
 /// Finds the values of plain text: quoted strings and words with a digit.
-fn text(line: &[u8], found: &mut Vec<Found>) {
+fn text(line: &[u8], found: &mut Vec<FoundValue>) {
     let mut at = 0;
     while at < line.len() {
         if line[at] == b'"'

@@ -77,8 +77,8 @@ pub(crate) fn write_sections(sections: &[(&str, &[Rows])], options: WriterOption
 
 pub(crate) fn directory(object: &Bytes) -> Directory {
     match Directory::locate(object, object.len() as u64).unwrap() {
-        Located::Directory(directory) => directory,
-        Located::NeedMore(range) => panic!("{range:?} requested although the object is complete"),
+        DirectoryRead::Directory(directory) => directory,
+        DirectoryRead::NeedMore(range) => panic!("{range:?} requested although the object is complete"),
     }
 }
 

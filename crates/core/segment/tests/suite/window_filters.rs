@@ -62,7 +62,7 @@ struct Stored {
 impl Stored {
     /// Builds a unit with a run for each section, whose ids are their positions. Also returns the damage found.
     fn build(sections: &[Section], part_bytes: u64) -> (Self, usize) {
-        let mut builder = UnitBuilder::default();
+        let mut builder = UnitWriter::default();
         (0..).zip(sections).for_each(|(id, section)| builder.add_section(id, &section.index));
         let mut transposer = builder.transpose();
         let mut runs = vec![transposer.take_run()];
@@ -203,7 +203,7 @@ fn damage_hides_no_page() {
     let mut sections = sections();
     let needle = identifier(3, 1234);
     let page = pages_with(&sections, |_, row| contains(&row.line, needle.as_bytes()))[0];
-    let mut builder = UnitBuilder::default();
+    let mut builder = UnitWriter::default();
     builder.add_section(0, &sections[3].index);
     let (_, area) = builder.transpose().areas().remove(0);
     let mut object = sections[3].object.to_vec();

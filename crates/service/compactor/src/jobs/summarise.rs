@@ -11,7 +11,7 @@
 //! 2. `crates/service/index-gateway/src/windows.rs`: `large_windows()` lists the sections that the catalog has for it.
 //! 3. `crates/service/querier/src/snapshot/choose/summaries.rs`: `check()` compares the two, and finds the times that
 //!    it can answer.
-//! 4. `crates/core/planner/src/plan.rs`: `plan_counts()` leaves out the times that steps or hidden rows cut.
+//! 4. `crates/core/planner/src/divide.rs`: `plan_counts()` leaves out the times that steps or hidden rows cut.
 //! 5. `crates/service/querier/src/snapshot/read/unread.rs`: `begin_read()` divides the sections at all other times into
 //!    portions.
 

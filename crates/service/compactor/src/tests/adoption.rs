@@ -15,7 +15,7 @@ use skald_catalog::{Entry, keys};
 use skald_limits::{ChunkEncoding, Period, StreamRetention};
 use skald_model::{Labels, Rows, RowsBuilder, Timestamp, Writer};
 use skald_segment::{
-    Codec, Directory, Located, SectionEntry, SectionIndex, SectionKey, WriterOptions, sort_rows, verify,
+    Codec, Directory, DirectoryRead, SectionEntry, SectionIndex, SectionKey, WriterOptions, sort_rows, verify,
 };
 use tower::ServiceExt;
 
@@ -54,7 +54,9 @@ async fn folded(cluster: &Cluster) -> Vec<String> {
 async fn flushed(cluster: &Cluster, id: &str) -> Entry {
     let key = keys::log_key(&Writer::new(id).unwrap(), 1);
     let bytes = cluster.catalog.store().get(&key).await.unwrap();
-    let Ok(Located::Directory(directory)) = Directory::locate(&bytes, bytes.len() as u64) else { panic!("{key}") };
+    let Ok(DirectoryRead::Directory(directory)) = Directory::locate(&bytes, bytes.len() as u64) else {
+        panic!("{key}")
+    };
     Entry::flushed(&key.into(), &directory.sections[0])
 }
 

@@ -21,7 +21,7 @@ use skald_model::{
     SegmentFormat::{self, V1, V2},
     Timestamp,
 };
-use skald_segment::{Column, Directory, Located, SectionIndex};
+use skald_segment::{Column, Directory, DirectoryRead, SectionIndex};
 use tower::ServiceExt;
 
 use super::{
@@ -106,7 +106,7 @@ async fn days_are_rewritten_oldest_first() {
 /// Stores a `sample` as a folded object, and returns its entries.
 async fn put_folded(cluster: &Cluster, sample: &'static [u8]) -> Vec<Entry> {
     let object = Bytes::from_static(sample);
-    let Ok(Located::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { panic!() };
+    let Ok(DirectoryRead::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { panic!() };
     let name: Arc<str> = keys::segment_key(0, Timestamp(0), 1).into();
     cluster.catalog.store().put(&name, object).await.unwrap();
     directory.sections.into_iter().map(|section| Entry::new(name.clone(), section)).collect()
@@ -174,7 +174,7 @@ async fn a_damaged_object_is_reported_and_holds_up_no_other() {
 #[tokio::test]
 async fn a_complete_flush_of_format_1_is_not_adopted() {
     let object = Bytes::from_static(include_bytes!("../../../../core/segment/tests/samples/complete-flush.seg"));
-    let Ok(Located::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { panic!() };
+    let Ok(DirectoryRead::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { panic!() };
     let position = directory.commit.unwrap().position;
     let cluster = Cluster::new();
     cluster.catalog.register_writer(&position.writer).await.unwrap();

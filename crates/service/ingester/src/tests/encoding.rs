@@ -21,7 +21,9 @@ fn adopted_kilobytes() -> i64 {
 async fn flushed_sections(world: &World, codec: Codec) -> Vec<(i64, bool)> {
     let object = world.memory.get(&world.bucket_keys().await[0]).await.unwrap();
     assert_eq!(verify(&object).faults, []);
-    let Located::Directory(directory) = Directory::locate(&object, object.len() as u64).unwrap() else { panic!() };
+    let DirectoryRead::Directory(directory) = Directory::locate(&object, object.len() as u64).unwrap() else {
+        panic!()
+    };
     let mut sections = Vec::new();
     for entry in &directory.sections {
         assert_eq!(entry.run_id, directory.commit.as_ref().unwrap().flush_id);

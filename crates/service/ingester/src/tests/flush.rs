@@ -65,7 +65,9 @@ async fn a_section_has_one_window_and_one_tenant() {
     ingester.push(other).await.unwrap();
     ingester.flush().await;
     let object = world.memory.get(&world.bucket_keys().await[0]).await.unwrap();
-    let Located::Directory(directory) = Directory::locate(&object, object.len() as u64).unwrap() else { panic!() };
+    let DirectoryRead::Directory(directory) = Directory::locate(&object, object.len() as u64).unwrap() else {
+        panic!()
+    };
     let tenants: Vec<_> = directory.sections.iter().map(|s| s.key.tenant.as_str().to_owned()).collect();
     assert_eq!(tenants, ["t", "t", "t", "t", "t", "t", "u"]);
     assert!(directory.sections.iter().all(|s| s.key.contains(s.tmin.0) && s.key.contains(s.tmax.0)));

@@ -17,7 +17,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::{
     choose::{
-        plan::Plan,
+        pieces::Plan,
         prune::{self, SectionPages},
     },
     fetch::{Fetching, Page, ReadAhead, Reading, RowFeed, batches, fetch},

@@ -10,7 +10,7 @@ use skald_server::TimeSlice;
 
 use super::{
     deadline::in_time,
-    plan::{Piece, Planner},
+    pieces::{Piece, Planner},
     seen::Seen,
     span::RowSpan,
 };

@@ -17,7 +17,7 @@ use super::{
     memory::TailMemory,
     message::Encoder,
     missed::{Found, Search},
-    plan::Piece,
+    pieces::Piece,
     request::{Resumption, TailParams},
     seen::Seen,
     span::RowSpan,

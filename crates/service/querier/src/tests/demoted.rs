@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use skald_limits::{Limits, Period, StreamRetention};
 use skald_logql::{Expr, demoted::Listing};
-use skald_logql_engine::{EncodedSeries, LogEntries, MetricParams, plan::Distribution};
+use skald_logql_engine::{EncodedSeries, LogEntries, MetricParams, distribute::Distribution};
 use skald_model::{DEMOTED_VALUE, Timestamp};
 use skald_retention::Retention;
 use skald_wire::{

@@ -2,7 +2,7 @@
 
 use skald_bench_corpus::Random;
 use skald_blob::BlobStore;
-use skald_segment::{Directory, Located, SectionIndex};
+use skald_segment::{Directory, DirectoryRead, SectionIndex};
 use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
 
 use super::{
@@ -187,7 +187,7 @@ async fn a_damaged_index_is_not_used() {
         let world = world(3).await;
         let key = world.bucket.list("", None, 1).await.unwrap().remove(0).key;
         let object = world.bucket.get(&key).await.unwrap();
-        let Ok(Located::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { panic!() };
+        let Ok(DirectoryRead::Directory(directory)) = Directory::locate(&object, object.len() as u64) else { panic!() };
         let entry = &directory.sections[0];
         let index = SectionIndex::decode(entry, &object.slice(entry.index.start as usize..entry.index.end as usize));
         let parts = Vec::from_iter(index.unwrap().full_text().unwrap().ranges());

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use skald_logql_engine::LogEntries;
-use skald_segment::{Directory, Located};
+use skald_segment::{Directory, DirectoryRead};
 use skald_wire::{
     labels_from_bytes,
     pb::{self, query_task::Task, task_outcome::Outcome},
@@ -26,7 +26,7 @@ fn as_sent(query: &str) -> String {
 
 #[tokio::test]
 async fn a_sample_of_1_3_can_be_selected_by_its_metadata() {
-    let Ok(Located::Directory(directory)) = Directory::locate(&SAMPLE, SAMPLE.len() as u64) else { panic!() };
+    let Ok(DirectoryRead::Directory(directory)) = Directory::locate(&SAMPLE, SAMPLE.len() as u64) else { panic!() };
     let mut world = World::new(&[]).await;
     world
         .commit(&[Packed { key: "seg/0/placeholders".into(), bytes: SAMPLE, entries: directory.sections.to_vec() }])

@@ -9,7 +9,7 @@ use futures::future::try_join_all;
 use skald_logql::{Budget, Expr};
 use skald_logql_engine::{
     EncodedSeries, MetricParams, MetricResult,
-    plan::{Distribution, Merge, MergedLeaf},
+    distribute::{Distribution, Merge, MergedLeaf},
 };
 use skald_model::StreamRange;
 use skald_wire::{

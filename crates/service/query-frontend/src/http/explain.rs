@@ -5,7 +5,7 @@
 use std::{fmt::Display, time::Duration};
 
 use skald_logql::{Expr, Optimizations, Step, StepKind};
-use skald_logql_engine::plan::{ExplainedLeaf, Explanation, LineUse, Merge};
+use skald_logql_engine::distribute::{ExplainedLeaf, Explanation, LineUse, Merge};
 use skald_model::LineCondition;
 use skald_wire::pb;
 

@@ -7,7 +7,7 @@ use skald_logql::{
     Expr, MatchOp, Matcher, MetricExpr,
     syntax::ast::{Grouping, RangeOp},
 };
-use skald_logql_engine::plan::Distribution;
+use skald_logql_engine::distribute::Distribution;
 use skald_model::{Labels, TenantId};
 
 use crate::error::QueryError;

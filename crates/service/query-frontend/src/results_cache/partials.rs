@@ -4,14 +4,14 @@
 //! Every series takes memory for each partial. So partials run under a small limit, and a query that exceeds it gets
 //! longer partials or none. Partials never decide that a query is refused: if they are, it runs whole.
 
-mod plan;
+mod sequences;
 
 use std::sync::{Arc, atomic::Ordering};
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, try_join_all};
 use skald_logql::MetricExpr;
-use skald_logql_engine::{MetricParams, plan::Distribution};
+use skald_logql_engine::{MetricParams, distribute::Distribution};
 use skald_wire::{pb, task::MetricTask};
 
 use super::{
@@ -30,8 +30,8 @@ use crate::{
     merge::{MetricMerge, Order, Series, Stats},
     request::{RequestContext, inspect},
 };
-pub(crate) use plan::Granularity;
-use plan::{Plan, Sequence};
+pub(crate) use sequences::Granularity;
+use sequences::{Plan, Sequence};
 
 /// A refresh lacks no more steps than this. More are cheaper to compute together than one by one from partials.
 const REFRESHED_STEPS_MAX: i64 = 3;
@@ -42,7 +42,7 @@ const SEQUENCES_MAX: usize = 24;
 
 /// Returns whether `expr` has a range that is worth dividing.
 pub(crate) fn may_have_partials(expr: &MetricExpr) -> bool {
-    inspect::longest_range(expr) >= plan::RANGE_NS_MIN
+    inspect::longest_range(expr) >= sequences::RANGE_NS_MIN
 }
 
 /// Computes the new `steps` of a graph. Returns `None` if they must run whole.

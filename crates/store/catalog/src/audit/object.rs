@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use skald_blob::{BlobError, NOT_SERVED};
-use skald_segment::{Directory, Located, SectionEntry, SectionIndex, verify};
+use skald_segment::{Directory, DirectoryRead, SectionEntry, SectionIndex, verify};
 
 use crate::{
     client::Catalog,
@@ -75,7 +75,7 @@ pub fn check_object(live: &LiveObject, body: &Bytes) -> ObjectCheck {
     }
     let found = verify(body);
     let mut faults: Vec<String> = found.faults.iter().map(ToString::to_string).collect();
-    if let Ok(Located::Directory(directory)) = Directory::locate(body, body.len() as u64) {
+    if let Ok(DirectoryRead::Directory(directory)) = Directory::locate(body, body.len() as u64) {
         faults.extend(missing_sections(live, &directory));
     }
     ObjectCheck { rows: found.rows, is_harmless: faults.len() == found.harmless_faults, faults }

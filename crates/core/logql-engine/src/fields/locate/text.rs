@@ -14,11 +14,15 @@ use skald_logql::stage::{
 };
 use skald_model::{ByteSet, ExampleValue, Excerpt, Hidden, LineShape};
 
-use super::{Located, LocatedField, STRING_SYNTAX, Wanted};
+use super::{LocatedField, LocatedFields, STRING_SYNTAX, Wanted};
 use crate::fields::{marks::push_escaped, pairs::SPECIAL};
 
 /// Locates the wanted fields, whose pairs `parser` also finds. Returns `None` if the lines may differ in their format.
-pub(super) fn locate(shape: &dyn LineShape, wanted: &Wanted, parser: Option<FieldParser>) -> Option<Located<'static>> {
+pub(super) fn locate(
+    shape: &dyn LineShape,
+    wanted: &Wanted,
+    parser: Option<FieldParser>,
+) -> Option<LocatedFields<'static>> {
     let line = Example::of(shape)?;
     skald_job::spend(line.text.len());
     if line.may_be_json() {
@@ -34,7 +38,7 @@ pub(super) fn locate(shape: &dyn LineShape, wanted: &Wanted, parser: Option<Fiel
     let pairs = line.pairs(start, wanted, parser).filter(|_| !line.may_have_json(start));
     let hidden = pairs.is_none().then_some(Hidden::AfterKey);
     fields.extend(pairs.into_iter().flatten());
-    Some(Located { fields: fields.into(), hidden })
+    Some(LocatedFields { fields: fields.into(), hidden })
 }
 
 /// An example line that stands for all lines of its shape.

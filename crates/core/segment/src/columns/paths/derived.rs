@@ -9,7 +9,8 @@ use skald_model::{
 };
 
 use super::{
-    CommonColumns, Form, Located, Lookup, MEMBERS_BYTES_MAX, Member, Source, Syntax, ValueType, matching::Matching,
+    ColumnLocation, CommonColumns, Form, Lookup, MEMBERS_BYTES_MAX, Member, Source, Syntax, ValueType,
+    matching::Matching,
 };
 use crate::columns::{
     WHOLE_LINE,
@@ -200,11 +201,11 @@ impl<'p, 'a> PageOutline<'p, 'a> {
     }
 
     /// Returns a column that has a cell in exactly the rows of an `entry`, or needs none.
-    pub(crate) fn column(&self, column: usize, entry: &Entry<'_>) -> Option<Located> {
+    pub(crate) fn column(&self, column: usize, entry: &Entry<'_>) -> Option<ColumnLocation> {
         let rows: usize = entry.codes.iter().map(|&code| self.code_rows[usize::from(code)]).sum();
         let is_own = rows == self.sizes.cells[column] || self.head.columns[column].is_constant();
         let in_pool = if self.head.columns.is_pooled(column) { self.sizes.in_pool[column] } else { 0 };
-        Some(Located { in_pool, ..self.head.located(column).filter(|_| is_own)? })
+        Some(ColumnLocation { in_pool, ..self.head.located(column).filter(|_| is_own)? })
     }
 
     pub(crate) fn common(&self) -> Option<CommonColumns> {

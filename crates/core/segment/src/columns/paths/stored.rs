@@ -8,7 +8,7 @@ use bytes::Bytes;
 use skald_model::{WantedPaths, varint::Reader};
 
 use super::{
-    CommonColumns, Located, Lookup, MEMBERS_BYTES_MAX, Member, Source, Syntax, ValueType,
+    ColumnLocation, CommonColumns, Lookup, MEMBERS_BYTES_MAX, Member, Source, Syntax, ValueType,
     matching::{Candidates, Matching},
 };
 use crate::{
@@ -305,12 +305,12 @@ fn take_codes(reader: &mut Reader<'_>, end: usize) -> Option<Vec<u16>> {
     codes.last().is_some_and(|&last| usize::from(last) < end).then_some(codes)
 }
 
-fn take_column(reader: &mut Reader<'_>, bytes: &Bytes) -> Option<Located> {
+fn take_column(reader: &mut Reader<'_>, bytes: &Bytes) -> Option<ColumnLocation> {
     let chunk = match reader.u64()? {
         0 => None,
         EXTRACTED => Some(Column::EXTRACTED),
         number => Some(Column::Payload(u32::try_from(number - PAYLOADS).ok()?)),
     };
     let (offset, in_pool) = (reader.u32()?, reader.u32()? as usize);
-    Some(Located { chunk, offset, in_pool, head: bytes.slice_ref(reader.bytes()?) })
+    Some(ColumnLocation { chunk, offset, in_pool, head: bytes.slice_ref(reader.bytes()?) })
 }

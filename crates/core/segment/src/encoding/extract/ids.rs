@@ -20,14 +20,14 @@ const UUID_BYTES: usize = 16;
 
 /// An identifier found in the lines.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Found {
+pub(super) struct FoundIdentifier {
     pub(super) start: usize,
     pub(super) kind: u8,
     /// Whether another identifier has the same digits.
     pub(super) repeated: bool,
 }
 
-impl Found {
+impl FoundIdentifier {
     pub(super) fn end(self) -> usize {
         self.start + if self.kind == UUID { UUID_LEN } else { usize::from(self.kind) * 2 }
     }
@@ -70,7 +70,7 @@ pub(crate) fn is_digit_branchless(byte: u8) -> bool {
 
 /// Finds UUIDs and runs of digits with at least one letter, in ascending order. Purely decimal runs are skipped: they
 /// resemble each other, so the codec handles them well.
-pub(super) fn find(lines: &[u8], found: &mut Vec<Found>) {
+pub(super) fn find(lines: &[u8], found: &mut Vec<FoundIdentifier>) {
     /// Length of a UUID's last group, which is the shortest run of interest.
     const RUN_MIN: usize = 12;
     found.clear();
@@ -110,15 +110,15 @@ fn for_each_run(text: &[u8], len_min: usize, mut visit: impl FnMut(usize, usize)
 /// Adds the identifier that a run of digits forms or ends, unless it begins before `floor`. Returns the end of the last
 /// identifier.
 #[inline(always)]
-fn add(lines: &[u8], Range { start, end }: Range<usize>, floor: usize, found: &mut Vec<Found>) -> usize {
+fn add(lines: &[u8], Range { start, end }: Range<usize>, floor: usize, found: &mut Vec<FoundIdentifier>) -> usize {
     let run = &lines[start..end];
     let id = if run.len() >= DIGITS_MIN && has_letter(run) {
-        Found { start, kind: (run.len() / 2) as u8, repeated: false }
+        FoundIdentifier { start, kind: (run.len() / 2) as u8, repeated: false }
     } else if run.len() == 12
         && let Some(first) = end.checked_sub(UUID_LEN).filter(|&first| first >= floor)
         && is_uuid(&lines[first..end])
     {
-        Found { start: first, kind: UUID, repeated: false }
+        FoundIdentifier { start: first, kind: UUID, repeated: false }
     } else {
         return floor;
     };
@@ -139,7 +139,7 @@ pub(crate) fn is_uuid(text: &[u8]) -> bool {
 }
 
 /// Marks identifiers that occur more than once, comparing their digits in `packed`.
-pub(super) fn mark_repeated(packed: &[u8], found: &mut [Found], table: &mut Vec<Seen>) {
+pub(super) fn mark_repeated(packed: &[u8], found: &mut [FoundIdentifier], table: &mut Vec<Seen>) {
     const EMPTY: u32 = u32::MAX;
     let slots = (found.len() * 2).next_power_of_two();
     table.clear();
@@ -183,7 +183,7 @@ pub(super) struct Seen {
 }
 
 /// Replaces `out` with the digits of `found`, two per byte.
-pub(super) fn pack_all(lines: &[u8], found: &[Found], out: &mut Vec<u8>) {
+pub(super) fn pack_all(lines: &[u8], found: &[FoundIdentifier], out: &mut Vec<u8>) {
     out.clear();
     out.reserve(found.iter().map(|id| id.packed_len()).sum());
     for id in found {

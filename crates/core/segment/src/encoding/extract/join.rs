@@ -14,7 +14,7 @@ use skald_model::{
 
 use super::{KINDS_DIFFER, MARKERS_END, SHORT, ids};
 use crate::error::Fault;
-pub(crate) use located::Located;
+pub(crate) use located::LocatedText;
 
 const MISMATCH: Fault = Fault::Malformed("text and what was taken out of it disagree");
 /// Room after the wanted bytes: for the text of a block, the longest identifier, and the excess of a copy.

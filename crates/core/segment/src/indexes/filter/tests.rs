@@ -8,9 +8,9 @@ use super::{
     blocks::{PageSink, Portable},
     grams,
     header::{FilterHeader, Table},
-    probe::oracle,
+    lookup::oracle,
     scan::Scanner,
-    writer::FilterWriter,
+    write::FilterWriter,
 };
 
 /// A small deterministic random number generator.
@@ -210,7 +210,7 @@ fn absent_identifiers_and_words_pass_next_to_no_page() {
 }
 
 /// Returns filters with a page for each of `texts`.
-fn oracle_of(texts: &[String], kinds: TextFilters) -> super::probe::Oracle {
+fn oracle_of(texts: &[String], kinds: TextFilters) -> super::lookup::Oracle {
     let pages: Vec<ColumnBuilder> = texts.iter().map(|text| page(&vec![text.clone().into_bytes(); 5000])).collect();
     let (header, bytes) = build(&pages, kinds);
     oracle(header, bytes)

@@ -8,15 +8,15 @@
 //!
 //! - `list`: the units of a day, and the places of their bytes. `header`: the sections and pages of a unit.
 //! - `stripe`: the slots of a table that a stripe holds.
-//! - `build`: transposes the tables in bounded memory. `lookup`: finds the pages that can match.
+//! - `write`: transposes the tables in bounded memory. `lookup`: finds the pages that can match.
 
-mod build;
 mod header;
 mod list;
 mod lookup;
 mod stripe;
+mod write;
 
-pub use build::{Transposer, UnitBuilder, UnitRun};
 pub(crate) use header::SectionFilters;
 pub use list::{Unit, UnitExtent, UnitList};
 pub use lookup::{PageFacts, Requirement, UnitLookup, Verdict};
+pub use write::{Transposer, UnitRun, UnitWriter};

@@ -55,8 +55,8 @@ fn is_located_from_any_suffix() {
     for len in 0..=object.len() {
         let suffix = &object[object.len() - len..];
         match Directory::locate(suffix, object.len() as u64).unwrap() {
-            Located::Directory(found) => assert_eq!(found, directory),
-            Located::NeedMore(range) => {
+            DirectoryRead::Directory(found) => assert_eq!(found, directory),
+            DirectoryRead::NeedMore(range) => {
                 assert!(range.end == object.len() as u64 && range.end - range.start > len as u64, "suffix of {len}");
                 assert!(len < object.len() - 150, "suffix of {len}");
             }

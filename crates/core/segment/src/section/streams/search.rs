@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::{IndexPart, StreamIndex, lookup::Key, root::Outline};
 use crate::{
     error::{Fault, SegmentError},
-    indexes::streams::{LabelTest, select::TestResults},
+    indexes::streams::{LabelTest, lookup::TestResults},
 };
 
 /// A test with more values is not looked up. They would lead to most blocks.

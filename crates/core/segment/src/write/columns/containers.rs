@@ -11,7 +11,7 @@ use super::{line, mix, text};
 use crate::{
     columns::ending::Ending,
     encoding::hasher::BuildSliceHasher,
-    write::parse::{Detail, Found, parse_keyed, write_shape},
+    write::parse::{Detail, FoundValue, parse_keyed, write_shape},
 };
 
 /// Limits of the sample, which is spread over the page.
@@ -123,7 +123,7 @@ impl Containers {
 
 impl Detail for Containers {
     #[inline]
-    fn container(&self, line: &[u8], start: usize, depth: u32) -> Option<Found> {
+    fn container(&self, line: &[u8], start: usize, depth: u32) -> Option<FoundValue> {
         if self.whole.is_empty() {
             return None;
         }
@@ -137,7 +137,7 @@ impl Detail for Containers {
 }
 
 impl Detail for Coarse<'_> {
-    fn container(&self, line: &[u8], start: usize, depth: u32) -> Option<Found> {
+    fn container(&self, line: &[u8], start: usize, depth: u32) -> Option<FoundValue> {
         if depth < 2 && line[start] == b'{' {
             return self.0.container(line, start, depth);
         }
@@ -150,8 +150,8 @@ impl Detail for Coarse<'_> {
 }
 
 /// Returns the container at `start` as one value. Readers can cut the members out of objects without inner ones.
-fn whole_container(line: &[u8], start: usize, has_objects: bool) -> Option<Found> {
-    let found = |ending: Ending| Some(Found { start, end: ending.find(line, start)?, ending });
+fn whole_container(line: &[u8], start: usize, has_objects: bool) -> Option<FoundValue> {
+    let found = |ending: Ending| Some(FoundValue { start, end: ending.find(line, start)?, ending });
     match line[start] {
         b'[' => found(Ending::Array),
         _ if has_objects => found(Ending::Tree),

@@ -12,7 +12,7 @@ use crate::{
         ending::{Ending, ends_part, is_between},
         shapes::MARK,
     },
-    write::parse::{Found, add_phrase},
+    write::parse::{FoundValue, add_phrase},
 };
 
 /// Cuts messages. Reuses its buffers between them.
@@ -22,7 +22,7 @@ pub(super) struct Cutter {
     pub(super) skeleton: Vec<u8>,
     /// The values of all messages.
     pub(super) cells: Vec<Cell>,
-    quoted: Vec<Found>,
+    quoted: Vec<FoundValue>,
 }
 
 impl Cutter {
@@ -79,7 +79,7 @@ impl Cutter {
 
     /// Adds the text from `done` up to a value, and the value. Returns its end.
     #[inline(always)]
-    fn add(&mut self, message: &[u8], done: usize, value: Found, offset: u32) -> usize {
+    fn add(&mut self, message: &[u8], done: usize, value: FoundValue, offset: u32) -> usize {
         self.skeleton.extend_from_slice(&message[done..value.start]);
         self.skeleton.extend_from_slice(&[MARK, value.ending.to_byte()]);
         self.cells.push((value.start as u32 + offset, value.end as u32 + offset));
@@ -94,10 +94,10 @@ fn find_digit_or(text: &[u8], start: usize, other: u8) -> usize {
 
 /// Returns the word that has the byte `at`, and begins no earlier than `floor`.
 #[inline(always)]
-fn word_around(text: &[u8], at: usize, floor: usize, ends_word: impl Fn(u8) -> bool, ending: Ending) -> Found {
+fn word_around(text: &[u8], at: usize, floor: usize, ends_word: impl Fn(u8) -> bool, ending: Ending) -> FoundValue {
     let start = text[floor..at].iter().rposition(|&byte| ends_word(byte)).map_or(floor, |last| floor + last + 1);
     let end = text[at..].iter().position(|&byte| ends_word(byte)).map_or(text.len(), |len| at + len);
-    Found { start, end, ending }
+    FoundValue { start, end, ending }
 }
 
 #[cfg(test)]

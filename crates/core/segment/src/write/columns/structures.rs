@@ -13,7 +13,7 @@ use crate::{
     encoding::hasher::BuildSliceHasher,
     write::{
         matcher::Matcher,
-        parse::{Detail, Found, parse_keyed, write_shape},
+        parse::{Detail, FoundValue, parse_keyed, write_shape},
     },
 };
 
@@ -59,7 +59,7 @@ pub(super) struct Structures {
     matchers: Vec<Option<Matcher>>,
     recent: [Option<u32>; RECENT],
     /// Buffers for the values and the shape of one line.
-    found: Vec<Found>,
+    found: Vec<FoundValue>,
     written: Vec<u8>,
 }
 

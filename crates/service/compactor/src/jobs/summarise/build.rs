@@ -8,7 +8,7 @@ use skald_memory::Memory;
 use skald_model::Timestamp;
 use skald_runtime::blocking;
 use skald_segment::{
-    Columns, Histogram, LineSelection, MetadataSelection, SectionIndex, SectionSpan, Summary, SummaryBuilder, plan_read,
+    Columns, Histogram, LineSelection, MetadataSelection, SectionIndex, SectionSpan, Summary, SummaryWriter, plan_read,
 };
 
 use super::copies;
@@ -44,7 +44,7 @@ pub(super) async fn extend(
     output: Output<'_>,
     object: &str,
     sections: &[&Entry],
-    mut builder: SummaryBuilder,
+    mut builder: SummaryWriter,
 ) -> Result<bool, CompactError> {
     let named: BTreeSet<SectionSpan> = builder.sections().iter().copied().collect();
     let mut sections = sections.to_vec();
@@ -85,30 +85,30 @@ fn is_second_copy(streams: u64, sections: &[&Entry]) -> bool {
 }
 
 /// Continues the stored summary if it is intact and names only `sections`. A fold then costs only its own indexes.
-async fn resume(store: &dyn BlobStore, object: &str, sections: &[&Entry]) -> Result<SummaryBuilder, CompactError> {
+async fn resume(store: &dyn BlobStore, object: &str, sections: &[&Entry]) -> Result<SummaryWriter, CompactError> {
     let bytes = match background::transfer(store.get(object)).await {
-        Err(BlobError::NotFound { .. }) => return Ok(SummaryBuilder::default()),
+        Err(BlobError::NotFound { .. }) => return Ok(SummaryWriter::default()),
         // It is replaced like a damaged one.
         Err(BlobError::NotServed { .. }) => Default::default(),
         bytes => bytes?,
     };
     let live: BTreeSet<SectionSpan> = sections.iter().copied().map(span).collect();
-    match compute(move || SummaryBuilder::resume(&Summary::decode(&bytes)?)).await? {
+    match compute(move || SummaryWriter::resume(&Summary::decode(&bytes)?)).await? {
         Ok(builder) if builder.sections().iter().all(|section| live.contains(section)) => return Ok(builder),
         Ok(_) => {}
         Err(error) => tracing::warn!(object, %error, "a summary cannot be read, and is written anew"),
     }
     // It may have the labels of deleted streams, so it goes even if no new one can be written.
     store.delete(&[object.to_owned()]).await?;
-    Ok(SummaryBuilder::default())
+    Ok(SummaryWriter::default())
 }
 
 async fn add(
     reader: &Reader,
-    mut builder: SummaryBuilder,
+    mut builder: SummaryWriter,
     input: &Input,
     index: Arc<SectionIndex>,
-) -> Result<SummaryBuilder, CompactError> {
+) -> Result<SummaryWriter, CompactError> {
     let span = SectionSpan::of(&input.object, &input.section);
     let added = compute(move || {
         if builder.add_section(span, &index) {
@@ -121,7 +121,7 @@ async fn add(
     let (mut builder, uncounted) = added.await?;
     for pages in uncounted.chunks(PAGES_AT_ONCE) {
         let pages = fetch_pages(reader, input, pages.to_vec()).await?;
-        builder = add_rows(pages, builder, SummaryBuilder::add_rows).await?;
+        builder = add_rows(pages, builder, SummaryWriter::add_rows).await?;
     }
     Ok(builder)
 }

@@ -24,7 +24,7 @@ use futures::{StreamExt, TryStreamExt, future::try_join_all, stream};
 use skald_blob::{BlobError, BlobStore};
 use skald_catalog::Entry;
 use skald_runtime::blocking;
-use skald_segment::{Transposer, Unit, UnitBuilder, UnitRun};
+use skald_segment::{Transposer, Unit, UnitRun, UnitWriter};
 
 use crate::{
     background,
@@ -104,7 +104,7 @@ impl Build<'_> {
             self.sections.values().map(|entry| read_index(&reader, &entry.object, &entry.section)).collect();
         let count = reads_at_once(self.sections.values().map(|entry| &entry.section.index), INDEX_BYTES_MAX);
         let mut indexes = stream::iter(reads).buffered(count);
-        let mut builder = UnitBuilder::default();
+        let mut builder = UnitWriter::default();
         for &id in self.sections.keys() {
             let Some(index) = indexes.try_next().await? else { break };
             let add = move || {

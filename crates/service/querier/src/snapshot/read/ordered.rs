@@ -1,14 +1,14 @@
 //! Reads a snapshot step by step in one direction, until no unread row can enter a limited result.
 //!
 //! - `time_spans`: the spans whose indexes are loaded together. `horizon`: the time beyond which reading can stop.
-//! - `plan`: the steps of a span. `read`: runs the steps.
+//! - `steps`: the steps of a span. `read`: runs the steps.
 //! - `prefilter`, `operations`: the two passes over pages without duplicates.
 
 mod horizon;
 mod operations;
-mod plan;
 mod prefilter;
 mod read;
+mod steps;
 mod time_spans;
 
 use std::{mem::take, num::NonZeroU64, sync::Arc};
@@ -26,7 +26,7 @@ use crate::{
     error::Failure,
     snapshot::{
         Snapshot,
-        choose::{plan::Plan, portions::Portion},
+        choose::{pieces::Plan, portions::Portion},
         delivery::{Consumer, Delivery},
         open::{
             context::ReadContext,

@@ -26,7 +26,7 @@ use crate::{
     snapshot::{
         Snapshot,
         choose::{
-            plan::Plan,
+            pieces::Plan,
             portions::Portion,
             prune::{self, SectionPages},
         },

@@ -27,7 +27,7 @@ use crate::{
     snapshot::{
         Snapshot,
         choose::{
-            plan::Plan,
+            pieces::Plan,
             prune::{self, SectionPages},
             summaries::ValidSummary,
         },

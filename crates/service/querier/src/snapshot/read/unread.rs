@@ -14,7 +14,7 @@ use crate::{
         Snapshot,
         choose::{
             inventory::Inventory,
-            plan::Plan,
+            pieces::Plan,
             portions::{self, Portion},
             summaries::ValidSummary,
         },

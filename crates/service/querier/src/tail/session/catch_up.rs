@@ -10,7 +10,7 @@ use crate::{
     error::Failure,
     tail::{
         missed::Found,
-        plan::Piece,
+        pieces::Piece,
         replay::is_transient,
         span::{RowSpan, arrival_at},
     },

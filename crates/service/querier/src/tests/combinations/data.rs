@@ -10,7 +10,7 @@ use skald_logql_oracle::{
     results,
 };
 use skald_model::{DETECTED_LEVEL, Timestamp};
-use skald_segment::{Columns, Directory, Located, PageRead, SectionIndex, plan_read};
+use skald_segment::{Columns, Directory, DirectoryRead, PageRead, SectionIndex, plan_read};
 
 use crate::tests::fakes::{Packed, SECOND, WINDOW};
 
@@ -74,7 +74,9 @@ impl Data {
     }
 
     fn of_format_1(number: usize, random: &mut Random) -> Self {
-        let Ok(Located::Directory(directory)) = Directory::locate(&FORMAT_1, FORMAT_1.len() as u64) else { panic!() };
+        let Ok(DirectoryRead::Directory(directory)) = Directory::locate(&FORMAT_1, FORMAT_1.len() as u64) else {
+            panic!()
+        };
         let entry = directory.sections[number % directory.sections.len()].clone();
         let cut = |range: &Range<u64>| FORMAT_1.slice(range.start as usize..range.end as usize);
         let index = SectionIndex::decode(&entry, &cut(&entry.index)).unwrap();

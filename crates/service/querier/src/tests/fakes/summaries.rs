@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use skald_blob::BlobStore;
 use skald_model::TimeSet;
-use skald_segment::{SectionIndex, SectionSpan, SummaryBuilder};
+use skald_segment::{SectionIndex, SectionSpan, SummaryWriter};
 
 use super::{World, gateway::FakeSection};
 
 impl World {
     /// Returns the key and bytes of each window's summary. They name the folded sections outside the run `left_out`.
     pub(crate) async fn summaries(&self, left_out: u8, inexact: &TimeSet) -> Vec<(String, Vec<u8>)> {
-        let mut builders: BTreeMap<String, SummaryBuilder> = BTreeMap::new();
+        let mut builders: BTreeMap<String, SummaryWriter> = BTreeMap::new();
         for FakeSection { section, entry, .. } in &self.gateway.sections {
             if section.unfolded || section.object.starts_with(&format!("seg/0/{left_out}/")) {
                 continue;

@@ -1,7 +1,7 @@
 //! Window filters of a world's folded sections.
 
 use skald_blob::BlobStore;
-use skald_segment::{SectionIndex, SectionSpan, UnitBuilder, UnitList};
+use skald_segment::{SectionIndex, SectionSpan, UnitList, UnitWriter};
 
 use super::World;
 
@@ -14,7 +14,7 @@ impl World {
         let named = folded.filter(|found| !found.section.object.starts_with(&format!("seg/0/{left_out}/")));
         let named: std::collections::BTreeMap<_, _> =
             named.map(|found| (SectionSpan::of(&found.section.object, &found.entry).id, found)).collect();
-        let mut builder = UnitBuilder::default();
+        let mut builder = UnitWriter::default();
         for (&id, found) in &named {
             let bytes = self.bucket.get_range(&found.section.object, found.entry.index.clone()).await.unwrap();
             builder.add_section(id, &SectionIndex::decode(&found.entry, &bytes).unwrap());

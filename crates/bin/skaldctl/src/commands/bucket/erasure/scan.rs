@@ -6,7 +6,7 @@ use anyhow::bail;
 use bytes::Bytes;
 use skald_logql::{LogExpr, Matcher, Pipeline};
 use skald_model::{DEMOTED_VALUE, Labels, Rows, TenantId, Timestamp};
-use skald_segment::{DamagedRows, Directory, Finding, Located, SectionEntry, Walk};
+use skald_segment::{DamagedRows, Directory, DirectoryRead, Finding, SectionEntry, Walk};
 
 /// The lines to look for.
 #[derive(Clone)]
@@ -45,7 +45,7 @@ impl Search {
 
     fn scan_into(&self, object: &Bytes, scan: &mut Scan) -> anyhow::Result<()> {
         let mut pipeline = Pipeline::compile(&self.log, self.now)?;
-        let Located::Directory(directory) = Directory::locate(object, object.len() as u64)? else {
+        let DirectoryRead::Directory(directory) = Directory::locate(object, object.len() as u64)? else {
             bail!("its directory lies outside the object");
         };
         let walk = Walk { object, holes: &[], checks_indexes: false };

@@ -31,7 +31,7 @@ impl Value {
 }
 
 /// A text with the places of its extracted values.
-pub(crate) struct Located<'a> {
+pub(crate) struct LocatedText<'a> {
     header_len: usize,
     text: &'a [u8],
     ids: &'a [u8],
@@ -40,7 +40,7 @@ pub(crate) struct Located<'a> {
     values: Vec<Value>,
 }
 
-impl<'a> Located<'a> {
+impl<'a> LocatedText<'a> {
     /// Limit on the length of a text. In the worst case, each of its bytes is a marker and takes a [`Value`].
     pub(crate) const TEXT_BYTES_MAX: usize = 2 << 20;
 

@@ -8,7 +8,7 @@ use crate::{
     columns::{
         ending::Ending,
         paths::{
-            Located, ValueType,
+            ColumnLocation, ValueType,
             format::{EXTRACTED, HAS_PRESENCE, PAYLOADS},
         },
         shapes::MARK,
@@ -248,10 +248,10 @@ fn put_extracted(entries: &mut Vec<u8>, extracted: &mut Vec<u8>, out: &mut Outpu
     let (head, data) = out.take_column();
     let (chunk, offset) = if data.is_empty() { (None, 0) } else { (Some(Column::EXTRACTED), extracted.len() as u32) };
     extracted.extend_from_slice(&data);
-    put_column(entries, &Located { chunk, offset, head: head.into(), in_pool: 0 });
+    put_column(entries, &ColumnLocation { chunk, offset, head: head.into(), in_pool: 0 });
 }
 
-pub(super) fn put_column(out: &mut Vec<u8>, Located { chunk, offset, head, in_pool }: &Located) {
+pub(super) fn put_column(out: &mut Vec<u8>, ColumnLocation { chunk, offset, head, in_pool }: &ColumnLocation) {
     let chunk = match chunk {
         None => 0,
         Some(Column::Payload(number)) => PAYLOADS + u64::from(*number),

@@ -12,7 +12,7 @@ use super::tally::{Method, Tally};
 use crate::{
     error::Failure,
     snapshot::{
-        choose::{inventory::Inventory, plan::Plan, prune::SectionPages, summaries::ValidSummary},
+        choose::{inventory::Inventory, pieces::Plan, prune::SectionPages, summaries::ValidSummary},
         delivery::Outlet,
         open::{
             context::ReadContext,

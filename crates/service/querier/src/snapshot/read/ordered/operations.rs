@@ -3,7 +3,7 @@
 //! The timestamps of matching rows move the horizon, and lines are restored only for the rows that end up within it.
 
 use skald_model::{LineCondition, Rows, TimeRange};
-use skald_segment::{Found, Lines, Matches, Precision, Reply};
+use skald_segment::{Lines, Matches, MatchingRows, Precision, Reply};
 
 use super::OrderedRead;
 use crate::{
@@ -46,7 +46,7 @@ impl OrderedRead {
         if let Some(filter) = self.request.filter.as_ref().filter(|_| !passes_all) {
             return filter.test(&mut page.reader, condition, precision);
         }
-        Ok(page.reader.ask(&mut Matches { condition, precision })?.map(|Found { searched, rows }| Tested {
+        Ok(page.reader.ask(&mut Matches { condition, precision })?.map(|MatchingRows { searched, rows }| Tested {
             searched,
             whole_rows: if passes_all { 0 } else { rows.len() },
             passing: rows,

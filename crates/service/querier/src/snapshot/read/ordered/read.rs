@@ -8,13 +8,13 @@ use skald_segment::Columns;
 
 use super::{
     OrderedRead,
-    plan::{ReadStep, SpanPlan, StepInput},
     prefilter::Pages,
+    steps::{ReadStep, SpanPlan, StepInput},
 };
 use crate::{
     error::Failure,
     snapshot::{
-        choose::{plan::Plan, prune},
+        choose::{pieces::Plan, prune},
         delivery::{Consumer, Delivery, merged_feeds, rows_at},
         fetch::{Fetching, ReadAhead, Reservation, RowFeed, Whole, fetch},
         open::ingester_query::Content,

@@ -19,7 +19,7 @@ use crate::{
     error::Failure,
     snapshot::{
         AllRows, Snapshot,
-        choose::{inventory::Inventory, plan::Plan, portions::Portion, prune},
+        choose::{inventory::Inventory, pieces::Plan, portions::Portion, prune},
         open::context::ReadContext,
         read::unread::Planner,
     },

@@ -1,6 +1,6 @@
 //! Builds a unit in three passes, none of which holds it in memory.
 //!
-//! 1. [`UnitBuilder`] reads the sections' indexes, which give the header and the number of stripes.
+//! 1. [`UnitWriter`] reads the sections' indexes, which give the header and the number of stripes.
 //! 2. [`Transposer`] reads each section's filters once. The caller takes its output in *runs*, and stores them.
 //! 3. [`Unit::join_runs`] makes each part from one range of every run.
 
@@ -18,7 +18,7 @@ use crate::{
     error::{Fault, SegmentError},
     indexes::filter::{
         header::{FilterHeader, StripeShare, Table},
-        writer,
+        write,
     },
 };
 
@@ -28,7 +28,7 @@ const COLLECTED_BYTES_MAX: usize = 16 << 20;
 
 /// Collects the sections of a unit.
 #[derive(Debug, Default)]
-pub struct UnitBuilder {
+pub struct UnitWriter {
     sections: Vec<u64>,
     header: HeaderWriter,
     sources: VecDeque<Source>,
@@ -46,13 +46,13 @@ struct Source {
     labels: (FilterHeader, Vec<u8>),
 }
 
-impl UnitBuilder {
+impl UnitWriter {
     /// Adds the section `id`, which has no `filters` if it is `None`.
     pub(crate) fn add(&mut self, id: u64, filters: Option<SectionFilters<'_>>) {
         assert!(self.sections.last().is_none_or(|&last| last < id), "sections come in ascending order");
         self.sections.push(id);
         let filters = filters.filter(|_| self.header.bytes() + self.label_bytes < COLLECTED_BYTES_MAX);
-        let labels = filters.as_ref().and_then(|filters| writer::of_labels(&filters.label_values));
+        let labels = filters.as_ref().and_then(|filters| write::of_labels(&filters.label_values));
         let Some((filters, labels)) = filters.zip(labels) else { return self.header.add_unknown() };
         self.header.add(&filters, &labels.0.pages[0]);
         self.label_bytes += labels.1.len();

@@ -3,12 +3,12 @@
 //! - [`Distribution`]: the parts of a query that run on shards of its streams, and the merge of their results.
 //! - [`Explanation`]: a human-readable description of a query's execution.
 
-mod distribute;
 mod explain;
 mod line_use;
 mod merge;
+mod shards;
 
-pub use distribute::{Distribution, Leaf};
 pub use explain::{ExplainedLeaf, Explanation};
 pub use line_use::LineUse;
 pub use merge::{Merge, MergedLeaf};
+pub use shards::{Distribution, Leaf};

@@ -11,7 +11,7 @@ use skald_logql::{
 };
 use skald_logql_engine::{
     EncodedSeries,
-    plan::{Leaf, Merge},
+    distribute::{Leaf, Merge},
 };
 use skald_wire::{labels_to_bytes, task::MetricTask};
 

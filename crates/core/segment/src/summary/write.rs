@@ -53,7 +53,7 @@ impl Cells {
 }
 
 /// A summary in the making.
-pub struct SummaryBuilder {
+pub struct SummaryWriter {
     sections: Vec<SectionSpan>,
     inexact: TimeSet,
     metadata_keys: BTreeSet<Arc<str>>,
@@ -68,7 +68,7 @@ pub struct SummaryBuilder {
     table_bytes: usize,
 }
 
-impl Default for SummaryBuilder {
+impl Default for SummaryWriter {
     fn default() -> Self {
         Self {
             sections: Vec::new(),
@@ -84,7 +84,7 @@ impl Default for SummaryBuilder {
     }
 }
 
-impl SummaryBuilder {
+impl SummaryWriter {
     /// Continues `summary`.
     ///
     /// # Errors
@@ -108,7 +108,7 @@ impl SummaryBuilder {
     }
 
     /// Adds a section. Returns false if its index has no counts by stream. All its rows must then be passed to
-    /// [`SummaryBuilder::add_rows`].
+    /// [`SummaryWriter::add_rows`].
     #[must_use]
     pub fn add_section(&mut self, section: SectionSpan, index: &SectionIndex) -> bool {
         self.sections.push(section);

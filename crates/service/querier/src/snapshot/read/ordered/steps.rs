@@ -14,7 +14,7 @@ use super::{ColumnFilter, OrderedRead, operations::Candidates, prefilter::Pages,
 use crate::{
     error::Failure,
     snapshot::{
-        choose::{plan::Plan, prune},
+        choose::{pieces::Plan, prune},
         fetch::{Page, batches},
         open::section::SectionSlice,
     },
