@@ -168,7 +168,7 @@ impl<'a> LogEntry<'a> {
     }
 
     /// Returns the name, the value and the [stage](FieldParser::STAGES) of the first fields in its line that are no
-    /// labels yet.
+    /// labels yet, and of the elements of arrays, since a label has only the first.
     pub fn fields(self) -> Vec<[String; 3]> {
         /// Lines have more only by accident, and the name of a nested field repeats the keys above it.
         const FIELDS_MAX: usize = 500;
@@ -179,7 +179,7 @@ impl<'a> LogEntry<'a> {
                 return;
             }
             let name = self.shown_name(field.name);
-            if self.parsed().all(|(parsed, _)| parsed != name) {
+            if field.is_element || self.parsed().all(|(parsed, _)| parsed != name) {
                 let parser = field.exact_parser().filter(|_| name.is_ascii());
                 let stage = FieldParser::STAGES[FieldParser::stage_of(parser)];
                 fields.push([name.into_owned(), String::from_utf8_lossy(field.value).into_owned(), stage.to_owned()]);

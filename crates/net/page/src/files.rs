@@ -3,6 +3,17 @@
 /// The HTML page.
 pub(crate) const HOME: &str = "index.html";
 
+/// The modules that the page imports on their first use.
+pub(crate) const ON_DEMAND: &[&str] = &[
+    "alerts/alert.js",
+    "api/position.js",
+    "api/tail.js",
+    "api/transports.js",
+    "lines/live.js",
+    "lines/surround.js",
+    "query/hints.js",
+];
+
 macro_rules! files {
     ($($name:literal),+ $(,)?) => {
         /// Name and contents of every file.
@@ -45,9 +56,11 @@ files![
     "lines/surround.js",
     "lines/table.js",
     "main.js",
+    "query/actions.js",
     "query/complete.js",
     "query/editor.js",
     "query/filters.js",
+    "query/hints.js",
     "query/logql.js",
     "query/marks.js",
     "query/recent.js",
@@ -56,10 +69,13 @@ files![
     "query/words.js",
     "shell/dom.js",
     "shell/frame.js",
+    "shell/keys.js",
     "shell/more.js",
+    "shell/page.js",
     "shell/popup.js",
     "shell/settings.js",
     "shell/tenants.js",
+    "shell/toolbar.js",
     "status.css",
     "style/ask.css",
     "style/chart.css",

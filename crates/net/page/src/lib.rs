@@ -11,7 +11,7 @@
 //! | `charts` | charts of counts and of metric queries |
 //! | `views` | the start page, the sidebar, contrasts, patterns and usage |
 //! | `alerts` | alerts, rules and saved searches |
-//! | `shell` | the frame, popups, settings and tenants |
+//! | `shell` | the state of the page, its frame and toolbar, popups, settings and tenants |
 //! | `style` | the stylesheets |
 //!
 //! The Rust code knows nothing about queries: `files` embeds the assets and `serve` serves them.

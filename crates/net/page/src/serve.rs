@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::{
     POLICY,
-    files::{ALL, HOME},
+    files::{ALL, HOME, ON_DEMAND},
 };
 
 /// Browser caching policy of a response.
@@ -103,7 +103,7 @@ impl Files {
 /// parallel instead of discovering imports one by one.
 fn home(text: &str, root: &str, version: &str) -> String {
     let modules =
-        ALL.iter().filter(|(name, _)| name.ends_with(".js") && !["theme.js", "alerts/alert.js"].contains(name));
+        ALL.iter().filter(|(name, _)| name.ends_with(".js") && *name != "theme.js" && !ON_DEMAND.contains(name));
     let preloads: String =
         modules.map(|(name, _)| format!("<link rel=\"modulepreload\" href=\"assets/{version}/{name}\">\n")).collect();
     text.replace("{root}", root).replace("{version}", version).replace("<!-- modules -->\n", &preloads)

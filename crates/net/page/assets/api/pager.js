@@ -2,23 +2,31 @@
 
 import { linesOf } from '../lines/lines.js';
 import { needsWholeRange, picker } from '../query/logql.js';
+import { warn } from '../shell/frame.js';
 import { within } from './api.js';
 import { query } from './query.js';
 import { Slices } from './slices.js';
 
 /** @typedef {import('../time/time.js').Span} Span */
 
+/** The most lines that a page may have by default. */
+export const LINES_MAX = 5000;
+
 export class Pager {
-  /** @param {string} text @param {Span} span @param {'backward' | 'forward'} direction */
-  constructor(text, span, direction) {
+  /**
+   * @param {string} text @param {Span} span @param {'backward' | 'forward'} direction
+   * @param {{ start?: string, end?: string }} [ends] nanoseconds within the first and the last millisecond of `span`
+   */
+  constructor(text, span, direction, ends = {}) {
     this.text = text;
+    this.ends = ends;
     this.direction = direction;
     this.slices = new Slices(span, { isWhole: needsWholeRange(text), isForward: direction === 'forward' });
     /** The last slice, and the position of its further lines if it has any. */
     this.slice = span;
     this.cursor = '';
     /** The explanation of each slice. @type {string[]} */
-    this.accounts = [];
+    this.explanations = [];
   }
 
   get hasMore() {
@@ -31,14 +39,27 @@ export class Pager {
     return this.slices.next(signal, (slice, attempt) => this.fetch(slice, limit, attempt));
   }
 
-  /** @param {Span} slice @param {number} limit @param {AbortSignal} signal */
+  /** @param {Span} slice @param {number} limit @param {AbortSignal} signal @returns {Promise<import('../lines/lines.js').Line[]>} */
   async fetch(slice, limit, signal) {
-    const { text, direction } = this;
+    const { text, direction, ends } = this;
+    const { span } = this.slices;
     const position = this.cursor ? { cursor: this.cursor } : { cursor: 'new', explain: true };
-    const parameters = { ...within(slice), limit, direction, ...position };
-    const { result, cursor, account } = await query(text, this.slices.span, parameters, signal);
+    const times = within(slice);
+    if (slice.from === span.from) times.start = ends.start ?? times.start;
+    if (slice.to === span.to) times.end = ends.end ?? times.end;
+    const { result, cursor, explanation } = await query(
+      text,
+      span,
+      { ...times, limit, direction, ...position },
+      signal,
+    );
+    // A cursor within a timestamp divides its lines by hashes, which would scramble a stack trace.
+    if (cursor.includes('_')) {
+      if (limit < LINES_MAX) return this.fetch(slice, LINES_MAX, signal);
+      warn('more lines have the same timestamp than fit into a page, so their order may differ');
+    }
     Object.assign(this, { slice, cursor });
-    if (account) this.accounts.push(account);
+    if (explanation) this.explanations.push(explanation);
     return linesOf(result, ['top', 'bottom'].includes(picker(text)) ? 'ranked' : direction);
   }
 }

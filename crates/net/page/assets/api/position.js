@@ -55,7 +55,7 @@ export class Position {
 
 /** Returns a hash of 53 bits, because the lines themselves would take too much memory. @param {Line} line */
 function hashOf(line) {
-  const text = keyOf(line) + JSON.stringify(line.metadata);
+  const text = keyOf(line);
   let low = 1;
   let high = 2;
   for (let i = 0; i < text.length; i++) {

@@ -13,10 +13,9 @@ export const POINTS_MAX = 160;
 /**
  * @typedef {object} Answer
  * @property {any[]} result
- * @property {boolean} isFull whether the limit was reached, so that there may be more lines
  * @property {string} cursor position of the next page, if the request had a `cursor` and there is one
  * @property {string} took
- * @property {string} account explanation of the query's execution and cost
+ * @property {string} explanation the query's execution and cost
  */
 
 /** Returns the query as sent to the server, with variables expanded. @param {string} query @param {Span} span */
@@ -42,11 +41,8 @@ export async function query(written, span, parameters, signal) {
     const took = seconds((performance.now() - begun) / 1000);
     /** @type {import('../lines/lines.js').Stream[]} */
     const result = answer.data.result;
-    const lines = result
-      .flatMap(({ values }) => values ?? [])
-      .filter((value) => !value[2]?.structuredMetadata?.__context__).length;
     const { cursor = '', stats } = answer.data;
-    return { result, isFull: lines >= Number(parameters.limit), cursor, took, account: stats?.explanation ?? '' };
+    return { result, cursor, took, explanation: stats?.explanation ?? '' };
   } catch (error) {
     // Retry with the tenant's lower limit. The remaining lines load on scroll.
     const most = hasCode(error, 'entries_limit') && /\(\d+ > (\d+)\)/.exec(/** @type {Error} */ (error).message)?.[1];

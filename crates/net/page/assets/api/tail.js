@@ -5,6 +5,7 @@ import { linesOf } from '../lines/lines.js';
 import { settings } from '../shell/settings.js';
 import { now } from '../time/now.js';
 import { nanos } from './api.js';
+import { LINES_MAX } from './pager.js';
 import { Position } from './position.js';
 import { query } from './query.js';
 import { overEvents, overWebSocket } from './transports.js';
@@ -14,9 +15,6 @@ const ASK_MS = 1000;
 
 /** Lookback of each poll, to catch late lines. */
 const LATE_MS = 10_000;
-
-/** Maximum number of lines per response. */
-const LIMIT = 5000;
 
 /** Delay before reconnecting. */
 const AGAIN_MS = 2000;
@@ -57,8 +55,7 @@ async function listen(transport, text, position, view, signal) {
   };
   const received = (/** @type {string} */ json) => {
     const { streams, dropped_entries: listed, dropped_count: dropped, cursor } = JSON.parse(json);
-    const lines = linesOf(streams ?? []);
-    view.got(position.accept(lines, cursor), dropped ?? listed?.length ?? 0);
+    view.got(position.accept(newestFirst(streams ?? []), cursor), dropped ?? listed?.length ?? 0);
   };
   while (!signal.aborted) {
     position.rewind();
@@ -97,19 +94,19 @@ async function poll(text, start, position, view, signal) {
  */
 async function readAll(text, from, to, position, view, signal) {
   const end = nanos(to);
-  let start = from;
-  while (start < BigInt(end)) {
-    const parameters = { start: String(start), end, limit: LIMIT, direction: 'forward' };
-    const { result, isFull } = await query(text, { from: Number(from) / 1e6, to }, parameters, signal);
-    const lines = linesOf(result);
-    position.rewind();
+  position.rewind();
+  for (let cursor = from < BigInt(end) ? 'new' : ''; cursor; ) {
+    const parameters = { start: String(from), end, limit: LINES_MAX, direction: 'forward', cursor };
+    const page = await query(text, { from: Number(from) / 1e6, to }, parameters, signal);
     // Timestamps stand in for arrival numbers: a line is forgotten once no poll can return it.
-    view.got(position.accept(lines, `${from}_${from}_${end}`), 0);
-    if (!isFull) return;
-    const newest = BigInt(lines[0].ns);
-    if (newest === start) view.warn('polling has left out lines, because too many have the same timestamp');
-    start = newest === start ? start + 1n : newest;
+    view.got(position.accept(newestFirst(page.result), `${from}_${from}_${end}`), 0);
+    cursor = page.cursor;
   }
+}
+
+/** Reverses lines that come oldest first. A sort would leave those with equal timestamps as they are. @param {import('../lines/lines.js').Stream[]} streams */
+function newestFirst(streams) {
+  return linesOf(streams.toReversed(), 'forward').reverse();
 }
 
 /** @param {number} ms @param {AbortSignal} signal @returns {Promise<void>} */

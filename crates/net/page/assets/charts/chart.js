@@ -67,6 +67,11 @@ export class Chart {
     this.draw();
   }
 
+  clear() {
+    this.bars = [];
+    this.draw();
+  }
+
   draw() {
     const { bars, root } = this;
     const width = root.clientWidth;

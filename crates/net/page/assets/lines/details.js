@@ -1,11 +1,9 @@
 // Details of an expanded line: its fields, each with actions.
 
-import { filterFor, filterOut } from '../query/refine.js';
 import { copy, el } from '../shell/dom.js';
 import { precise } from '../time/time.js';
 import { fieldsOf } from './fields.js';
 import { plain } from './paint.js';
-import { surround } from './surround.js';
 import { columnOf } from './table.js';
 
 /** @typedef {import('./lines.js').Line} Line */
@@ -32,7 +30,7 @@ export function details(line, actions, link) {
       'div',
       { class: 'actions' },
       el('time', null, precise(line.ns)),
-      el('button', { onclick: () => surround(line) }, 'Show context'),
+      el('button', { onclick: async () => (await import('./surround.js')).surround(line) }, 'Show context'),
       copier('Copy line', () => plain(line.text)),
       copier('Copy as JSON', () => JSON.stringify(asObject(line), null, 2)),
       copier('Copy link to line', link),
@@ -61,8 +59,8 @@ function row(field, actions) {
     el(
       'td',
       { class: 'do' },
-      canFilter && button('Filter for', `${name} ${value}`, () => actions.edit(filterFor(field))),
-      canFilter && button('Filter out', `${name} ${value}`, () => actions.edit(filterOut(field))),
+      canFilter && button('Filter for', `${name} ${value}`, () => actions.filter(field, value, true)),
+      canFilter && button('Filter out', `${name} ${value}`, () => actions.filter(field, value, false)),
       canFilter && button('Top values', `of ${name}`, () => actions.top(field)),
       canFilter && button('Count by', name, () => actions.split(name)),
       button(actions.columns().includes(columnOf(name)) ? 'Remove column' : 'Add column', name, () =>

@@ -13,16 +13,18 @@ import { plain } from './paint.js';
 /**
  * Returns the content of the panel for a log query.
  *
- * @param {{ query: string, span: import('../time/time.js').Span, lines: Line[], columns: string[] }} result @param {() => void} close
+ * @param {{ query: string, span: () => import('../time/time.js').Span, lines: Line[], columns: string[] }} result with
+ *   the lines of the list from its old end
+ * @param {() => void} close
  */
 export function lineDownloads({ query, span, lines, columns }, close) {
   const size = bytes(lines.reduce((sum, line) => sum + line.text.length + 1, 0));
   const all = Object.entries({ raw: 'text', jsonl: 'JSON lines', csv: 'CSV' });
-  const table = () => downloadAll(query, span, 'csv', columns.join(','));
+  const table = () => downloadAll(query, span(), 'csv', columns.join(','));
   return [
     el('p', { class: 'quiet' }, 'Every matching line of the time range'),
     columns.length > 0 && choice('Download the columns as CSV', table, close),
-    ...all.map(([format, name]) => choice(`Download all as ${name}`, () => downloadAll(query, span, format), close)),
+    ...all.map(([format, name]) => choice(`Download all as ${name}`, () => downloadAll(query, span(), format), close)),
     el('p', { class: 'quiet' }, `Only the ${several(lines.length, 'line')} of the list, ${size}`),
     choice('As text', () => download(lines, 'text'), close),
     choice('As JSON lines, with labels', () => download(lines, 'json'), close),
@@ -61,7 +63,8 @@ function choice(title, act, close) {
 /** @param {Line[]} lines @param {'text' | 'json'} form */
 function download(lines, form) {
   const write = (/** @type {Line} */ line) => (form === 'json' ? JSON.stringify(asObject(line)) : plain(line.text));
-  const ordered = lines.length && newestFirst(lines[0], lines[lines.length - 1]) > 0 ? lines : lines.toReversed();
+  // Ranked lines, and the late ones of live mode, are not in the order of their times.
+  const ordered = lines.toSorted((a, b) => newestFirst(b, a));
   const blob = new Blob([ordered.map(write).join('\n'), '\n'], {
     type: form === 'json' ? 'application/x-ndjson' : 'text/plain',
   });

@@ -1,6 +1,6 @@
 // The fields of a line: its labels, its metadata, and those that the server has found in its text.
 
-import { quote } from '../query/logql.js';
+import { isKeyword } from '../query/logql.js';
 
 /** @typedef {import('./lines.js').Line} Line */
 /**
@@ -8,9 +8,12 @@ import { quote } from '../query/logql.js';
  * @property {string} name
  * @property {string} value
  * @property {'stream' | 'metadata' | 'line'} origin
- * @property {string} stage the parser that finds it; empty if the query has it already
+ * @property {boolean} isLabel false if it takes a further parser to test it
  * @property {boolean} canFilter
  */
+
+/** The labels to which the page and the server bind the fields that a query cannot name. */
+const BOUND = /^field_[0-9a-f]{8}$/;
 
 /** @type {WeakMap<Line, Field[]>} */
 const known = new WeakMap();
@@ -19,9 +22,12 @@ const known = new WeakMap();
 export function fieldsOf(line) {
   let fields = known.get(line);
   if (!fields) {
+    const own = inText(line);
+    // The label of an array has only its first element, and that of a name beyond ASCII has lost its letters.
+    const repeated = new Set(own.map(({ name }) => labelName(name)));
     fields = [
-      ...given(line.parsed, 'line'),
-      ...inText(line),
+      ...given(line.parsed, 'line').filter(({ name }) => !repeated.has(name) && !isBound(name)),
+      ...own,
       ...given(line.metadata, 'metadata'),
       ...given(line.stream, 'stream'),
     ];
@@ -65,19 +71,13 @@ export function elementsIn(lines, name) {
   return mostFrequent(elements).filter(Boolean);
 }
 
-/** Returns the stages that extract a field from some lines, or null if none has it. @param {Line[]} lines @param {string} name */
-export function stagesFor(lines, name) {
-  const found = lines.flatMap((line) => fieldsOf(line).filter((field) => field.name === name));
-  return found.length ? fewest(found.map(({ stage }) => stage)) : null;
-}
-
 /** @param {import('./lines.js').Labels} labels @param {Field['origin']} origin @returns {Field[]} */
 function given(labels, origin) {
   return Object.entries(labels).map(([name, value]) => ({
     name,
     value,
     origin,
-    stage: '',
+    isLabel: true,
     canFilter: !name.startsWith('__'),
   }));
 }
@@ -86,18 +86,13 @@ function given(labels, origin) {
 function inText(line) {
   /** @type {Map<string, Field>} */
   const fields = new Map();
-  for (const [name, value, parser] of line.fields) {
+  for (const [name, value] of line.fields) {
     const earlier = fields.get(name);
     // A label has only the first element of an array.
     const merged = earlier && { ...earlier, value: `${earlier.value}, ${value}`, canFilter: false };
-    fields.set(name, merged ?? { name, value, origin: 'line', stage: `| ${parser}`, canFilter: true });
+    fields.set(name, merged ?? { name, value, origin: 'line', isLabel: false, canFilter: true });
   }
   return [...fields.values()];
-}
-
-/** Returns the fewest of some stages that extract what all do. @param {string[]} stages */
-export function fewest(stages) {
-  return stages.includes('| fields') ? ['| fields'] : [...new Set(stages)];
 }
 
 /** Converts a key to the name of its field. @param {string} key */
@@ -115,15 +110,15 @@ export function isBeyondAscii(name) {
   return labelName(name) !== name;
 }
 
-/**
- * Returns the label by which LogQL tests and counts a field, and the stage that sets it.
- *
- * @param {Pick<Field, 'name' | 'stage'>} field
- */
-export function asLabel({ name, stage }) {
-  if (!isBeyondAscii(name)) return { label: name, stage };
+/** Returns the label by which LogQL tests and counts a field. It is another one if a query cannot name the field. @param {string} name */
+export function labelOf(name) {
+  if (!isBeyondAscii(name) && !isKeyword(name)) return name;
   // FNV-1a of the name keeps the label apart from those of the lines, and from those of other fields.
   const hash = new TextEncoder().encode(name).reduce((sum, byte) => Math.imul(sum ^ byte, 0x01000193), 0x811c9dc5);
-  const label = `field_${(hash >>> 0).toString(16)}`;
-  return { label, stage: `| fields ${label}=${quote(name)}` };
+  return `field_${(hash >>> 0).toString(16).padStart(8, '0')}`;
+}
+
+/** Returns whether a label only stands for a field. @param {string} name */
+export function isBound(name) {
+  return BOUND.test(name);
 }

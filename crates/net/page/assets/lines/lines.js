@@ -56,16 +56,27 @@ export function newestFirst(a, b) {
   return b.ns.length - a.ns.length || (a.ns < b.ns ? 1 : -1);
 }
 
-/** Returns a key that identifies a line. @param {Line} line */
-export function keyOf(line) {
-  return `${line.ns}\n${JSON.stringify(line.stream)}\n${line.text}`;
+/** Returns a key that identifies a line: its time, its stream, its metadata and its text. @param {Line} line */
+export function keyOf({ ns, stream, metadata, text }) {
+  const own = Object.entries(metadata).filter(([name]) => name !== '__context__');
+  return `${ns}\n${JSON.stringify([Object.entries(stream).sort(), own.sort()])}\n${text}`;
 }
 
-/** Returns a short key for the link to a line: its time, and a hash of its text. @param {Line} line */
-export function idOf({ ns, text }) {
+/** Returns a short key for the link to a line: its time, a hash of its text, and one of all of it. @param {Line} line */
+export function idOf(line) {
+  return `${line.ns}-${hashOf(line.text)}-${hashOf(keyOf(line))}`;
+}
+
+/** Returns whether a link names `line`. Those of release 1.3.0 lack the second hash. @param {Line} line @param {string} id */
+export function hasId(line, id) {
+  return id.startsWith(`${line.ns}-`) && `${idOf(line)}-`.startsWith(`${id}-`);
+}
+
+/** @param {string} text */
+function hashOf(text) {
   let hash = 0;
   for (let at = 0; at < text.length; at += 1) hash = (Math.imul(hash, 31) + text.charCodeAt(at)) >>> 0;
-  return `${ns}-${hash.toString(36)}`;
+  return hash.toString(36);
 }
 
 /** Returns the lines of `more` that are not in `known`. @param {Line[]} more @param {Line[]} known */

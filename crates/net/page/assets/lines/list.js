@@ -1,6 +1,8 @@
 // Virtualized list of lines: only the visible rows are in the document. Rows have a default height or a measured one,
 // and are positioned by the sum of the heights above them. The list scrolls with the window.
 
+import { hasStage } from '../query/logql.js';
+import { searched } from '../query/marks.js';
 import { announce, el, show } from '../shell/dom.js';
 import { settings } from '../shell/settings.js';
 import { clock } from '../time/time.js';
@@ -36,6 +38,8 @@ export class List {
     this.lines = [];
     /** @type {string[]} */
     this.marked = [];
+    /** Whether the query has written the texts, which are then shown as they are. */
+    this.isFormatted = false;
     /** @type {Set<Line>} */
     this.open = new Set();
     /** @type {WeakMap<Line, number>} */
@@ -62,9 +66,10 @@ export class List {
     root.addEventListener('keydown', (event) => this.key(event));
   }
 
-  /** Replaces the lines. @param {Line[]} lines @param {string[]} marked */
-  set(lines, marked) {
-    this.marked = marked;
+  /** Replaces the lines. @param {Line[]} lines @param {string} query the one that has found them */
+  set(lines, query) {
+    this.marked = searched(query);
+    this.isFormatted = hasStage(query, 'line_format');
     this.open.clear();
     this.current = null;
     this.lines = lines;
@@ -129,6 +134,8 @@ export class List {
     // Only the times of other days have a date. The table needs one width for all.
     const times = [lines[0], lines.at(-1)].map((line) => (line ? clock(line.ms).length : 0));
     this.root.parentElement?.style.setProperty('--time', this.columns.length ? `${Math.max(...times)}ch` : 'auto');
+    const hasCritical = lines.some(({ level }) => level === 'critical');
+    this.root.parentElement?.style.setProperty('--level', hasCritical ? '8ch' : '5ch');
     const source = this.columns.length ? null : telling(lines);
     if (source !== this.source) {
       this.source = source;
@@ -243,7 +250,8 @@ export class List {
    */
   text(line, hasBreaks, isOpen) {
     const own = Object.entries(line.metadata).filter(([name]) => name !== 'detected_level' && !name.startsWith('__'));
-    const { message, rest } = isOpen || settings.raw ? { message: line.text, rest: '' } : messageOf(line);
+    const isVerbatim = isOpen || settings.raw || this.isFormatted;
+    const { message, rest } = isVerbatim ? { message: line.text, rest: '' } : messageOf(line);
     const metadata = oneLine((rest && `  ${rest}`) + own.map(([name, value]) => ` ${name}=${value}`).join(''));
     const after = metadata && !isOpen && el('span', { class: 'quiet' }, ...painted(metadata, this.marked));
     return el(

@@ -4,7 +4,6 @@ import { nanos, within } from '../api/api.js';
 import { query, sent } from '../api/query.js';
 import { follow } from '../api/tail.js';
 import { count, several } from '../charts/numbers.js';
-import { searched } from '../query/marks.js';
 import { el, show } from '../shell/dom.js';
 import { notify, parts, reveal } from '../shell/frame.js';
 import { now } from '../time/now.js';
@@ -22,13 +21,19 @@ const LATE_MS = 3_600_000;
 /** @typedef {import('./lines.js').Line} Line */
 
 export class Live {
-  /** @param {import('./list.js').List} list */
-  constructor(list) {
+  /** @param {import('./list.js').List} list @param {import('../time/time.js').Span} span that of the first lines */
+  constructor(list, span) {
     this.list = list;
+    /** The times of the range, and of all lines that have arrived. */
+    this.covered = { ...span };
     /** @type {Line[]} */
     this.waiting = [];
     this.isPaused = false;
+    /** The lines that have arrived, and those that the server has skipped. */
+    this.received = 0;
     this.dropped = 0;
+    /** Whether the range has older lines than the first ones. */
+    this.hasOlder = false;
     this.caveat = '';
     // Reuse the button across redraws. A click is lost if its element is replaced between press and release.
     this.button = el('button', { onclick: () => this.toggle() }, 'Pause');
@@ -36,28 +41,31 @@ export class Live {
     show(parts.paused, this.button, this.counts);
   }
 
-  /**
-   * Runs the live tail until `signal` aborts.
-   *
-   * @param {string} text @param {import('../time/time.js').Span} span @param {AbortSignal} signal @param {() => void} shown
-   */
-  async start(text, span, signal, shown) {
-    Object.assign(this, { waiting: [], isPaused: false, dropped: 0, caveat: '' });
-    const isPast = now() - span.to >= 1000;
+  /** Runs the live tail until `signal` aborts. @param {string} text @param {AbortSignal} signal @param {() => void} shown */
+  async start(text, signal, shown) {
+    const span = { ...this.covered };
     const begun = performance.now();
-    const first = { ...within(span), limit: FIRST, direction: 'backward' };
-    const { result, isFull } = await query(text, span, first, signal);
-    const lines = linesOf(result);
+    const first = { ...within(span), limit: FIRST, direction: 'backward', cursor: 'new' };
+    let page = await query(text, span, first, signal);
+    // The tail begins after the oldest line, so the list must have all lines of its timestamp.
+    if (page.cursor.includes('_')) page = await query(text, span, { ...first, limit: KEPT_MAX }, signal);
+    const lines = linesOf(page.result);
+    Object.assign(this, { received: lines.length, hasOlder: page.cursor !== '' });
     reveal('live');
-    this.list.set(lines, searched(text));
+    this.list.set(lines, text);
     this.draw();
     shown();
     const since = now() - (performance.now() - begun);
-    // The tail overlaps the first lines, so that none falls between the two. After a past range it starts now.
-    const earliest = BigInt(nanos(isPast ? since : Math.max(Math.min(span.from, since), since - LATE_MS)));
-    const afterOldest = isFull ? BigInt(lines[lines.length - 1].ns) + 1n : 0n;
+    // The tail overlaps the first lines, so that none falls between the two.
+    const earliest = BigInt(nanos(Math.max(Math.min(span.from, since), since - LATE_MS)));
+    const afterOldest = this.hasOlder ? BigInt(lines[lines.length - 1].ns) + 1n : 0n;
     const view = { got: this.take.bind(this), state: notify, warn: this.warn.bind(this) };
     await follow(sent(text, span).text, afterOldest > earliest ? afterOldest : earliest, lines, view, signal);
+  }
+
+  /** Returns the times that downloads and links cover. */
+  span() {
+    return { from: this.covered.from, to: Math.max(this.covered.to, now()) };
   }
 
   /** @param {string} caveat */
@@ -69,12 +77,11 @@ export class Live {
   /** @param {Line[]} fresh @param {number} dropped */
   take(fresh, dropped) {
     this.dropped += dropped;
-    const { list, waiting, isPaused } = this;
-    if (isPaused) {
-      const all = fresh.concat(waiting);
-      this.dropped += Math.max(0, all.length - KEPT_MAX);
-      this.waiting = all.slice(0, KEPT_MAX);
-    } else if (fresh.length) list.prepend(fresh, KEPT_MAX);
+    this.received += fresh.length;
+    for (const { ms } of fresh)
+      this.covered = { from: Math.min(this.covered.from, ms), to: Math.max(this.covered.to, ms + 1) };
+    if (this.isPaused) this.waiting = fresh.concat(this.waiting).slice(0, KEPT_MAX);
+    else if (fresh.length) this.list.prepend(fresh, KEPT_MAX);
     this.draw();
   }
 
@@ -86,8 +93,11 @@ export class Live {
   }
 
   draw() {
-    parts.summary.textContent = `Live · ${several(this.list.lines.length, 'line')}`;
-    parts.end.textContent = '';
+    const shown = this.list.lines.length;
+    const removed = this.received - shown - this.waiting.length;
+    const cuts = [removed > 0 && `${count(removed)} not shown`, this.hasOlder && 'the range has older ones'];
+    parts.summary.textContent = ['Live', several(shown, 'line'), ...cuts].filter(Boolean).join(' · ');
+    parts.end.textContent = cuts.some(Boolean) ? 'Download and Copy link cover all lines of the time range.' : '';
     parts.paused.hidden = false;
     const label = this.isPaused ? 'Resume' : 'Pause';
     if (this.button.textContent !== label) this.button.textContent = label;

@@ -1,6 +1,7 @@
 // Puts the message of a line first, without its wrapper, and without the time and level that the list shows anyway.
 
 import { fieldsOf } from './fields.js';
+import { levelOf } from './levels.js';
 import { plain } from './paint.js';
 
 /** @typedef {import('./lines.js').Line} Line */
@@ -20,9 +21,10 @@ export const MESSAGES = [
   'log',
 ];
 
-/** The fields that hold the time or the level. */
-export const SHOWN =
-  /^_*(time|timestamp|ts|t|t__date|asctime|level|levelname|lvl|l|severity|detected_level)(_extracted)?$/i;
+/** The names of the fields that hold the time or the level, and the values that are times. */
+const TIME_NAME = /^_*(time|timestamp|ts|t|t__date|asctime)(_extracted)?$/i;
+const LEVEL_NAME = /^_*(level|levelname|lvl|l|severity|detected_level)(_extracted)?$/i;
+const TIME = /\d\d:\d\d:\d\d|^\d{10}(\d{3}){0,3}(\.\d+)?$|^1\.\d+e\+?0?9$/;
 
 const CRI = /^\d{4}-\S+ std(?:out|err) [FP] /;
 const CLOCK = String.raw`\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z| ?[+-]\d\d:?\d\d| UTC)?`;
@@ -40,6 +42,14 @@ const HEADERS = [
   String.raw`((?:[Tt]race|[Ss]pan)_?(?:ID|[Ii]d)(?:: |=)\w+) `,
 ].map((pattern) => new RegExp(`^(?:${pattern})\\s*`));
 
+/** Returns whether a field only repeats the time or the level that the list shows. @param {Line} line @param {string} name @param {string} value */
+export function isShown({ level }, name, value) {
+  if (TIME_NAME.test(name)) return TIME.test(value);
+  if (!LEVEL_NAME.test(name) || level === 'unknown') return name === 'detected_level';
+  // Some loggers number their levels, or shorten them.
+  return levelOf({ level: value }) === level || (name.length > 2 && /^([1-6]0|[a-z]{1,5})$/i.test(value));
+}
+
 /** Returns the message of a line, and the rest that is worth showing. @param {Line} line */
 export function messageOf(line) {
   const own = fieldsOf(line).filter(({ origin, name }) => origin === 'line' && !name.startsWith('__'));
@@ -56,7 +66,7 @@ export function messageOf(line) {
   }
   const pairs = () =>
     [...fields]
-      .filter(([name]) => !SHOWN.test(name))
+      .filter(([name, value]) => !isShown(line, name, value))
       .map(([name, value]) => `${name}=${value}`)
       .join(' ');
   if (fields.has('client') && fields.has('method') && text.includes(`] "${fields.get('method')} `))

@@ -2,7 +2,6 @@
 
 import { ask, within } from '../api/api.js';
 import { sent } from '../api/query.js';
-import { isPlain, withWords } from '../query/words.js';
 import { el, show } from '../shell/dom.js';
 import { now } from '../time/now.js';
 import { lengthOf } from '../time/time.js';
@@ -28,11 +27,8 @@ export function reasons(query, span, tookMs, signal, actions) {
     /** @type {Reason[]} */
     const found = data;
     const suggestion = found.find((reason) => reason.suggestion)?.suggestion;
-    const run = () =>
-      actions?.edit((text) =>
-        suggestion?.search && isPlain(text) ? withWords(text, suggestion.search) : (suggestion?.query ?? text),
-      );
-    const button = suggestion && actions ? [' ', el('button', { onclick: run }, 'Run it')] : [];
+    const button =
+      suggestion && actions ? [' ', el('button', { onclick: () => actions.suggest(suggestion) }, 'Run it')] : [];
     const elsewhere = found.find((reason) => reason.timestamp)?.timestamp;
     if (actions && elsewhere)
       button.push(' ', el('button', { onclick: () => actions.setRange(dayUpTo(elsewhere)) }, 'Go there'));

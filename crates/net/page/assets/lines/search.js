@@ -4,15 +4,14 @@ import { counting, countLevels, countValues } from '../api/counts.js';
 import { Pager } from '../api/pager.js';
 import { sent } from '../api/query.js';
 import { count, seconds, several, short } from '../charts/numbers.js';
-import { picker, quote, withStage, withStageOnce } from '../query/logql.js';
-import { searched } from '../query/marks.js';
-import { filterFor, levelCondition, toggled } from '../query/refine.js';
+import { hasStage, picker, quote, withStage } from '../query/logql.js';
+import { filtersIn, having, levelFilter, selectable, valueFilter } from '../query/refine.js';
 import { announce, el, show } from '../shell/dom.js';
-import { parts, reveal } from '../shell/frame.js';
+import { notify, parts, reveal } from '../shell/frame.js';
 import { sidebar } from '../views/sidebar.js';
 import { reach } from '../views/usage.js';
-import { asLabel, fieldName, fieldValue, mostFrequent, stagesFor } from './fields.js';
-import { idOf, isMatch, onlyNew } from './lines.js';
+import { fieldName, fieldValue, mostFrequent } from './fields.js';
+import { hasId, isMatch, onlyNew } from './lines.js';
 import { Progress } from './progress.js';
 import { reasons } from './reasons.js';
 
@@ -26,6 +25,9 @@ const FIRST = 500;
 /** Number of further lines, which are fetched when the last lines become visible. */
 const NEXT = 1000;
 
+/** Number of lines among which the line of a link is looked for. */
+const LINKED_MAX = 20_000;
+
 /** A query that takes less than this may be repeated to count the values of fields. */
 const CHEAP_MS = 2000;
 
@@ -35,9 +37,9 @@ export class Search {
     this.list = list;
     this.chart = chart;
     this.actions = actions;
-    /** The text in the editor, and its LogQL. */
-    this.typed = '';
     this.query = '';
+    /** The added filters among its stages. @type {string[]} */
+    this.filters = [];
     this.span = { from: 0, to: 0 };
     this.signal = new AbortController().signal;
     /** @type {'backward' | 'forward'} */
@@ -60,30 +62,37 @@ export class Search {
   async start(text, state, span, signal, shown) {
     const begun = performance.now();
     const direction = state.order === 'oldest' ? 'forward' : 'backward';
-    Object.assign(this, { typed: state.query, query: text, span, signal, direction, total: null });
+    Object.assign(this, { filters: filtersIn(state.stages), query: text, span, signal, direction, total: null });
     this.pager = new Pager(text, span, direction);
     this.progress = new Progress(signal);
+    let isShown = false;
+    /** The chart changes together with the lines, so that it never stands above those of another search. @type {Counts | null} */
+    let counted = null;
     // Count concurrently, so that the lines do not wait for the chart.
-    const levels = countLevels(sent(text, span).text, this.scope(), (counts) => this.chart.set(counts));
+    const levels = countLevels(sent(text, span).text, this.scope(), (counts) => {
+      counted = counts;
+      if (isShown && !signal.aborted) this.chart.set(counts);
+    });
     // If both requests fail, one message is enough.
     levels.catch(() => {});
-    let isShown = false;
     await this.load(FIRST, (found) => {
       this.took = seconds((performance.now() - begun) / 1000);
       if (isShown && this.list.lines.length) return this.list.append(found);
       // Reserve the chart's space while the counts are pending.
       reveal(state.view === 'patterns' ? 'patterns' : 'lines', found.length > 0);
+      if (counted) this.chart.set(counted);
+      else this.chart.clear();
+      show(parts.levels, el('span', { class: 'quiet' }, 'Counting …'));
       show(parts.fields);
-      this.list.set(found, searched(text));
+      this.list.set(found, text);
       isShown = true;
       if (found.length || !this.pager.hasMore) shown();
     });
     announce(parts.summary.textContent ?? '');
+    const explanation = this.pager.explanations.join('\nThe next slice of the time range:\n');
+    if (state.line) await this.open(state.line);
     const { lines } = this.list;
-    const account = this.pager.accounts.join('\nThe next slice of the time range:\n');
-    const linked = state.line && lines.find((line) => idOf(line) === state.line);
-    if (linked) this.list.toggle(linked);
-    if (!lines.length) return this.explain(performance.now() - begun).then(() => account);
+    if (!lines.length) return this.explain(performance.now() - begun).then(() => explanation);
     await this.drawChart(levels, fieldName(state.split));
     if (!signal.aborted && !parts.fields.hidden) {
       const search = { query: text, span, signal, actions: this.actions };
@@ -91,7 +100,25 @@ export class Search {
         if (!signal.aborted) show(parts.fields, el('p', { class: 'problem' }, error.message));
       });
     }
-    return account;
+    return explanation;
+  }
+
+  /** Expands the line that a link names. @param {string} id */
+  async open(id) {
+    const { list, pager } = this;
+    const find = () => list.lines.find((line) => hasId(line, id));
+    const isAhead = () => Number(list.lines.at(-1)?.ns) >= Number.parseInt(id, 10) && list.lines.length < LINKED_MAX;
+    while (!find() && pager.hasMore && isAhead()) await this.loadMore();
+    const linked = find();
+    if (!linked) return notify('The line of this link was not found among the lines of its search.');
+    list.toggle(linked);
+    list.move(0);
+  }
+
+  loadMore() {
+    // The context of two pages may overlap. Other lines may look alike, and still all count.
+    const mayRepeat = hasStage(this.query, 'context');
+    return this.load(NEXT, (lines) => this.list.append(mayRepeat ? onlyNew(lines, this.list.lines) : lines));
   }
 
   scope() {
@@ -140,19 +167,20 @@ export class Search {
       if (signal.aborted) return;
       // The lines are useful without the chart.
       parts.chart.hidden = true;
-      show(parts.levels, split && el('span', { class: 'problem' }, /** @type {Error} */ (error).message));
+      const reason = `The lines could not be counted: ${/** @type {Error} */ (error).message}`;
+      show(parts.levels, el('span', { class: 'problem', role: 'alert' }, reason));
     }
   }
 
   /** Draws a button with the line count of each level. A click toggles a filter for that level. @param {Counts} counts */
   drawLevels(counts) {
     const buttons = counts.parts.map(({ name, colour, lines, values }) => {
-      const condition = values.length > 0 && levelCondition(this.typed, values);
-      const onclick = () => condition && this.actions.edit((text) => toggled(text, condition));
-      const isAlone = condition && this.typed.includes(condition);
+      const filter = values.length > 0 && levelFilter(values);
+      const onclick = () => filter && this.actions.toggleStages(filter);
+      const isAlone = filter && this.filters.includes(filter);
       return el(
         'button',
-        { class: colour, 'aria-pressed': isAlone, disabled: !condition, onclick },
+        { class: colour, 'aria-pressed': isAlone, disabled: !filter, onclick },
         `${name} ${short(lines)}`,
       );
     });
@@ -163,37 +191,37 @@ export class Search {
   async drawValues(all, name) {
     const { list, span, signal } = this;
     const begun = performance.now();
-    // Older lines than the loaded ones may have the field.
-    const stages = stagesFor(list.lines, name) ?? ['| fields'];
-    const { label, stage } = asLabel({ name, stage: '' });
-    const parsed = sent((stage ? [stage] : stages).reduce(withStageOnce, this.query), span).text;
+    // The bars count each line once, under the first element of an array.
+    const field = { ...selectable({ name }, list.lines), isArray: false };
+    const { label } = field;
+    const parsed = having(sent(this.query, span).text, field);
     const seen = mostFrequent(list.lines.map((line) => fieldValue(line, name)).filter(Boolean));
     const counts = await countValues(parsed, { name, label }, seen, all, this.scope());
+    signal.throwIfAborted();
     this.chart.set(counts);
     const buttons = counts.parts.map(({ name: title, colour, lines, values: [value] }) => {
-      const onclick = () =>
-        this.actions.edit(filterFor({ name, value, origin: 'line', stage: stages.join(' ').trim() }));
+      const onclick = () => this.actions.addStages(valueFilter(field, value, true));
       const text = [el('span', null, title), ` (${short(lines)})`];
       return el('button', { class: colour, title, disabled: value === undefined, onclick }, ...text);
     });
     const isAbsent = counts.parts.every(({ values }) => !values.length);
     // The reason must name the field, and not a label that is bound to it.
-    const whole = stage
-      ? withStage(sent(this.query, span).text, `| search ${quote(`${name}:*`)}`)
-      : counting(parsed, name, `${Math.ceil(span.to - span.from)}ms`);
-    const times = stage ? span : { from: span.to, to: span.to };
+    const whole =
+      label !== name
+        ? withStage(sent(this.query, span).text, `| search ${quote(`${name}:*`)}`)
+        : counting(parsed, name, `${Math.ceil(span.to - span.from)}ms`);
+    const times = label !== name ? span : { from: span.to, to: span.to };
     const why = isAbsent && reasons(whole, times, performance.now() - begun, signal);
     show(parts.levels, ...buttons, why);
   }
 
   /** Loads further lines. Called when the last ones are visible. */
   async more() {
-    const { list, signal } = this;
+    const { signal } = this;
     if (!this.pager.hasMore || this.isLoading || signal.aborted) return;
     parts.end.textContent = `Looking for ${this.beyond()} lines …`;
     try {
-      // The context of two pages may overlap.
-      await this.load(NEXT, (lines) => list.append(onlyNew(lines, list.lines)));
+      await this.loadMore();
     } catch (error) {
       if (signal.aborted) return;
       const again = () => {

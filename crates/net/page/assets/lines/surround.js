@@ -1,113 +1,219 @@
 // The context of a line: the unfiltered lines before and after it, of its stream and pod, or of all that share some of its labels.
 
-import { ask, nanos } from '../api/api.js';
-import { quote } from '../query/logql.js';
+import { labelNames } from '../api/api.js';
+import { LINES_MAX, Pager } from '../api/pager.js';
+import { isKeyword, quote } from '../query/logql.js';
+import { selectable, valueFilter, withFilters } from '../query/refine.js';
 import { el, show } from '../shell/dom.js';
 import { modal } from '../shell/popup.js';
-import { clock } from '../time/time.js';
-import { keyOf, linesOf, selectorOf } from './lines.js';
+import { now } from '../time/now.js';
+import { clock, writeTime } from '../time/time.js';
+import { fieldValue } from './fields.js';
+import { keyOf, selectorOf } from './lines.js';
 import { painted } from './paint.js';
 
-/** Number of lines loaded at a time. */
+/** Number of lines that a click adds, and that a request fetches. */
 const STEP = 25;
+const PAGE = 200;
 
-/** Maximum time distance searched per request. */
+/** How far the context reaches at first, and the factor by which a click extends that. */
 const REACH_MS = 86400e3;
+const FURTHER = 8;
 
 /** The names under which agents store the pod. As metadata, it lets the pods of a workload share a stream. */
 const POD_NAMES = ['pod', 'k8s_pod_name'];
 
 /** @typedef {import('./lines.js').Line} Line */
+/** @typedef {import('./lines.js').Labels} Labels */
 
-/** @param {Line} line */
-export function surround(line) {
-  const pods = POD_NAMES.filter((name) => name in line.metadata);
-  const names = [...Object.keys(line.stream), ...pods];
-  const kept = new Set(names);
-  const body = el('div');
-  const draw = () => {
-    for (const [at, button] of buttons.entries()) button.setAttribute('aria-pressed', String(kept.has(names[at])));
-    const labels = Object.entries(line.stream).filter(([name]) => kept.has(name));
-    const filters = pods.filter((name) => kept.has(name)).map((name) => ` | ${name}=${quote(line.metadata[name])}`);
-    const all = `{${names.includes('service_name') ? 'service_name' : names[0]}=~".+"}`;
-    const selector = labels.length ? selectorOf(Object.fromEntries(labels)) : all;
-    fill(body, line, selector + filters.join(''), kept.size < names.length);
-  };
-  const toggle = (/** @type {string} */ name) => {
-    if (!kept.delete(name)) kept.add(name);
+/** @param {Line} listed the line as the query has left it */
+export async function surround(listed) {
+  const body = el('div', null, el('p', { class: 'quiet' }, 'Looking …'));
+  const labels = el('div', { class: 'choice', role: 'group', 'aria-label': 'Labels that the lines share' });
+  const { signal } = modal('Log context', [body], labels);
+  try {
+    // The stages of the query may have removed labels, such as the pod.
+    const candidates = storedAs(listed, await linesAt(listed, queryOf(listed.stream, {}), signal));
+    const line = candidates[0] ?? listed;
+    const stream = Object.entries(line.stream).filter(([name]) => name !== 'detected_level');
+    const pods = Object.entries(line.metadata).filter(([name]) => POD_NAMES.includes(name));
+    const near = { from: line.ms - REACH_MS / 2, to: line.ms + REACH_MS / 2 };
+    const further = await labelNames(near, selectorFor(Object.fromEntries(stream)), signal);
+    // A selector also matches the streams that have more labels, such as those of other pods.
+    const lacking = further.filter(
+      (name) => !(name in line.stream || name in line.metadata || /^__|^detected_level$/.test(name)),
+    );
+    const shared = [...stream, ...pods];
+    const kept = new Set(shared);
+    let drawing = new AbortController();
+    const draw = () => {
+      drawing.abort();
+      drawing = new AbortController();
+      for (const [at, pair] of shared.entries()) buttons[at].setAttribute('aria-pressed', String(kept.has(pair)));
+      const isOwnStream = stream.every((pair) => kept.has(pair));
+      const wanted = [
+        ...stream.filter((pair) => kept.has(pair)),
+        ...(isOwnStream ? lacking.map((name) => [name, '']) : []),
+      ];
+      const query = queryOf(
+        Object.fromEntries(wanted),
+        Object.fromEntries(pods.filter((pair) => kept.has(pair))),
+        line,
+      );
+      fill(body, line, candidates, query, kept.size < shared.length, AbortSignal.any([signal, drawing.signal]));
+    };
+    const title = 'Turn off a label to include the streams that differ in it';
+    const buttons = shared.map((pair) => {
+      const onclick = () => {
+        if (!kept.delete(pair)) kept.add(pair);
+        draw();
+      };
+      return el('button', { title, onclick }, pair.join(' '));
+    });
+    const widen = () => {
+      kept.clear();
+      draw();
+    };
+    show(labels, ...buttons, el('button', { onclick: widen }, 'All streams'));
     draw();
-  };
-  const widen = () => {
-    kept.clear();
-    draw();
-  };
-  const title = 'Turn off a label to include the streams that differ in it';
-  const buttons = names.map((name) =>
-    el('button', { title, onclick: () => toggle(name) }, `${name} ${line.stream[name] ?? line.metadata[name]}`),
-  );
-  const all = el('button', { onclick: widen }, 'All streams');
-  const labels = el(
-    'div',
-    { class: 'choice', role: 'group', 'aria-label': 'Labels that the lines share' },
-    ...buttons,
-    all,
-  );
-  modal('Log context', [body], labels);
-  draw();
+  } catch (error) {
+    show(body, el('p', { class: 'problem' }, /** @type {Error} */ (error).message));
+  }
 }
 
-/** Shows the lines of `query` around `line`. @param {HTMLElement} root @param {Line} line @param {string} query @param {boolean} isWide */
-function fill(root, line, query, isWide) {
-  const rows = el('ol', { class: 'around', 'aria-label': 'Lines before and after' }, row(line, line, isWide));
-  const newer = el('button', { onclick: () => more('forward') }, 'Newer lines');
-  const older = el('button', { onclick: () => more('backward') }, 'Older lines');
-  const edges = { forward: line, backward: line };
-  /** Keys of the lines shown, to deduplicate lines with the same timestamp. */
-  const known = new Set([keyOf(line)]);
+/** Returns the selector of those labels that one can name. @param {Labels} labels @param {Line} [line] has a label of all streams */
+function selectorFor(labels, line) {
+  const named = Object.entries(labels).filter(([name]) => !isKeyword(name));
+  const matchers = named.map(([name, value]) => `${name}=${quote(value)}`);
+  const common = !line || 'service_name' in line.stream ? 'service_name' : Object.keys(line.stream)[0];
+  return `{${[...(named.some(([, value]) => value) ? [] : [`${common}=~".+"`]), ...matchers].join(', ')}}`;
+}
 
-  /** @param {'forward' | 'backward'} direction */
-  async function more(direction) {
-    const button = direction === 'forward' ? newer : older;
-    const edge = edges[direction];
+/** @param {Labels} labels @param {Labels} metadata @param {Line} [line] */
+function queryOf(labels, metadata, line) {
+  const tested = [...Object.entries(labels).filter(([name]) => isKeyword(name)), ...Object.entries(metadata)];
+  const filters = tested.map(([name, value]) => valueFilter(selectable({ name, origin: 'metadata' }, []), value, true));
+  return withFilters(selectorFor(labels, line), filters.join('\n'));
+}
+
+/** Returns the lines with the timestamp of `line`, in the order of the list. @param {Line} line @param {string} query @param {AbortSignal} signal */
+async function linesAt({ ms, ns }, query, signal) {
+  const pager = new Pager(query, { from: ms, to: ms + 1 }, 'backward', { start: ns, end: String(BigInt(ns) + 1n) });
+  const lines = [];
+  while (pager.hasMore) lines.push(...(await pager.next(LINES_MAX, signal)));
+  return lines;
+}
+
+/** Returns those of the `stored` lines that a query may have turned into `listed`. @param {Line} listed @param {Line[]} stored */
+function storedAs(listed, stored) {
+  const parsed = Object.entries(listed.parsed);
+  /** @type {((line: Line) => boolean)[]} */
+  const tests = [
+    (line) => keyOf(line) === keyOf(listed),
+    (line) => line.text === listed.text,
+    (line) => Object.entries(listed.metadata).every(([name, value]) => line.metadata[name] === value),
+    ...parsed.map((pair) => (/** @type {Line} */ line) => fieldValue(line, pair[0]) === pair[1]),
+  ];
+  return tests.reduce((left, test) => (left.some(test) ? left.filter(test) : left), stored);
+}
+
+/**
+ * Shows the lines of `query` around `line`.
+ *
+ * @param {HTMLElement} root @param {Line} line @param {Line[]} marked the lines that may be the chosen one
+ * @param {string} query @param {boolean} isWide @param {AbortSignal} signal
+ */
+async function fill(root, line, marked, query, isWide, signal) {
+  const keys = new Set(marked.map(keyOf));
+  const rowsOf = (/** @type {Line[]} */ lines) => lines.map((each) => row(each, line, keys.has(keyOf(each)), isWide));
+  const rows = el('ol', { class: 'around', 'aria-label': 'Lines before and after' });
+  const newer = side(query, line, 'forward', (lines) => rows.prepend(...rowsOf(lines.toReversed())), signal);
+  const older = side(query, line, 'backward', (lines) => rows.append(...rowsOf(lines)), signal);
+  try {
+    const own = await linesAt(line, query, signal);
+    const at = own.findIndex((each) => keys.has(keyOf(each)));
+    const caveat = own.length > LINES_MAX && 'So many lines have this timestamp that their order may differ.';
+    show(rows, ...rowsOf(own.slice(at, at + 1)));
+    show(root, caveat && el('p', { class: 'quiet' }, caveat), newer.element, rows, older.element);
+    await Promise.all([newer.start(own.slice(0, Math.max(0, at)).toReversed()), older.start(own.slice(at + 1))]);
+    const it = /** @type {HTMLElement | null} */ (rows.querySelector('[aria-current]'));
+    it?.scrollIntoView({ block: 'center' });
+    it?.focus({ preventScroll: true });
+  } catch (error) {
+    if (!signal.aborted) show(root, el('p', { class: 'problem' }, /** @type {Error} */ (error).message));
+  }
+}
+
+/**
+ * Returns the button that adds the lines on one side, with a note on how far it has looked.
+ *
+ * @param {string} query @param {Line} centre @param {'forward' | 'backward'} direction
+ * @param {(lines: Line[]) => void} add takes lines, the nearest first @param {AbortSignal} signal
+ */
+function side(query, centre, direction, add, signal) {
+  const isForward = direction === 'forward';
+  const word = isForward ? 'newer' : 'older';
+  const button = el('button', { disabled: true, onclick: () => more(true) }, 'Looking …');
+  const note = el('span', { class: 'quiet', role: 'status' });
+  /** The fetched lines that are not shown yet. @type {Line[]} */
+  const waiting = [];
+  /** The last fetched line. All lines of its timestamp have been fetched when a pager ends. */
+  let last = centre;
+  let reach = REACH_MS;
+  const farEnd = () =>
+    isForward ? Math.min(centre.ms + reach, Math.max(now(), last.ms) + 60e3) : Math.max(0, centre.ms - reach);
+  let end = farEnd();
+  const newPager = () =>
+    isForward
+      ? new Pager(query, { from: last.ms, to: end + 1 }, direction, { start: String(BigInt(last.ns) + 1n) })
+      : new Pager(query, { from: end, to: last.ms + 1 }, direction, { end: last.ns });
+  let pager = newPager();
+
+  /** @param {boolean} mayExtend */
+  async function more(mayExtend) {
     button.disabled = true;
     try {
-      const times =
-        direction === 'forward'
-          ? { start: edge.ns, end: nanos(edge.ms + REACH_MS) }
-          : { start: nanos(edge.ms - REACH_MS), end: String(BigInt(edge.ns) + 1n) };
-      const answer = await ask('loki/api/v1/query_range', { query, ...times, direction, limit: STEP + 1 });
-      const found = linesOf(answer.data.result).filter((each) => !known.has(keyOf(each)));
-      for (const each of found) known.add(keyOf(each));
-      const added = found.map((each) => row(each, line, isWide));
-      if (direction === 'forward') rows.prepend(...added);
-      else rows.append(...added);
-      edges[direction] = (direction === 'forward' ? found[0] : found.at(-1)) ?? edge;
-      button.disabled = found.length === 0;
-      if (!found.length) button.textContent = direction === 'forward' ? 'No newer lines' : 'No older lines';
+      if (mayExtend && !waiting.length && !pager.hasMore) {
+        reach *= FURTHER;
+        end = farEnd();
+        pager = newPager();
+      }
+      // One line more tells whether the button has any to add.
+      while (waiting.length <= STEP && pager.hasMore) {
+        waiting.push(...(await pager.next(PAGE, signal)));
+        last = waiting.at(-1) ?? last;
+      }
+      add(waiting.splice(0, STEP));
+      const isAtEnd = isForward ? end >= now() : end === 0;
+      const until = isAtEnd ? '' : ` ${isForward ? 'up' : 'back'} to ${writeTime(Math.trunc(end / 1000) * 1000)}`;
+      show(note, !waiting.length && `No ${word} lines${until}.`);
+      const further = isAtEnd ? 'Look again' : `Look further ${isForward ? 'ahead' : 'back'}`;
+      show(button, waiting.length ? `${isForward ? 'Newer' : 'Older'} lines` : further);
+      button.hidden = !waiting.length && end === 0;
     } catch (error) {
-      show(button, `${/** @type {Error} */ (error).message} Try again`);
-      button.disabled = false;
+      show(note, el('span', { class: 'problem' }, /** @type {Error} */ (error).message));
+      show(button, 'Try again');
     }
+    button.disabled = false;
   }
 
-  show(root, newer, rows, older);
-  const it = /** @type {HTMLElement} */ (rows.firstElementChild);
-  Promise.all([more('forward'), more('backward')]).then(() => {
-    it.scrollIntoView({ block: 'center' });
-    it.focus({ preventScroll: true });
-  });
+  /** @param {Line[]} ties the lines on this side that have the timestamp of `centre` */
+  const start = (ties) => {
+    waiting.push(...ties);
+    return more(false);
+  };
+  return { element: el('p', { class: `further ${word}` }, button, note), start };
 }
 
-/** @param {Line} line @param {Line} centre @param {boolean} isWide whether lines name their stream */
-function row(line, centre, isWide) {
-  const isIt = line === centre;
+/** @param {Line} line @param {Line} centre @param {boolean} isMarked @param {boolean} isWide whether lines name their stream */
+function row(line, centre, isMarked, isWide) {
   const { stream } = line;
   const differing = ['service_name', ...Object.keys(stream)].find((name) => stream[name] !== centre.stream[name]);
   const pod = POD_NAMES.map((name) => line.metadata[name]).find(Boolean);
   const source = differing ? stream[differing] : (pod ?? stream.service_name);
   return el(
     'li',
-    { class: line.level, 'aria-current': isIt || null, tabindex: isIt && -1 },
+    { class: line.level, 'aria-current': isMarked || null, tabindex: isMarked && -1 },
     el('time', null, clock(line.ms)),
     isWide && el('small', { class: 'source', title: selectorOf(stream) }, source ?? ''),
     el('span', null, ...painted(line.text, [])),

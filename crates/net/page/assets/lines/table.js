@@ -3,7 +3,7 @@
 import { el } from '../shell/dom.js';
 import { chooser } from '../shell/popup.js';
 import { fieldsOf, fieldValue, namesIn } from './fields.js';
-import { MESSAGES, SHOWN } from './message.js';
+import { isShown, MESSAGES } from './message.js';
 import { painted, plain } from './paint.js';
 
 /** @typedef {import('./lines.js').Line} Line */
@@ -16,6 +16,9 @@ const LINE = 'line';
 const SAMPLE = 200;
 const SUGGESTED_MAX = 6;
 const WIDTH_MAX = 60;
+
+/** The characters that are twice as wide as a digit. */
+const WIDE = /[\p{sc=Hangul}\p{scx=Han}\p{scx=Hiragana}\p{scx=Katakana}\uff01-\uff60]/gu;
 
 /** @param {Line} line @param {string} name */
 function cellText(line, name) {
@@ -31,11 +34,17 @@ export function columnOf(name) {
 export function measured(names, lines) {
   const sample = lines.slice(0, SAMPLE);
   return names.map((name) => {
-    const lengths = sample.map((line) => plain(cellText(line, name)).length).sort((a, b) => a - b);
+    const lengths = sample.map((line) => widthOf(plain(cellText(line, name)))).sort((a, b) => a - b);
     const most = lengths[Math.floor(0.98 * lengths.length)] ?? 0;
     // The head also has a button.
-    return { name, width: Math.min(WIDTH_MAX, Math.max(name.length + 3, most + 1)) };
+    return { name, width: Math.min(WIDTH_MAX, Math.max(widthOf(name) + 3, most + 1)) };
   });
+}
+
+/** Returns the room that a text takes, in digits. @param {string} text */
+function widthOf(text) {
+  const start = text.slice(0, WIDTH_MAX);
+  return start.length + (start.match(WIDE)?.length ?? 0);
 }
 
 /** @param {HTMLElement} cell @param {Column} column */
@@ -79,8 +88,11 @@ export function heads(columns, remove) {
 export function suggested(lines) {
   const sample = lines.slice(0, SAMPLE);
   const varies = (/** @type {string} */ name) => new Set(sample.map((line) => fieldValue(line, name))).size > 1;
-  const own = new Set(sample.flatMap(fieldsOf).flatMap(({ name, origin }) => (origin === 'stream' ? [] : [name])));
-  const names = namesIn(sample).filter((name) => own.has(name) && !SHOWN.test(name));
+  const telling = sample.flatMap((line) =>
+    fieldsOf(line).filter(({ name, value, origin }) => origin !== 'stream' && !isShown(line, name, value)),
+  );
+  const own = new Set(telling.map(({ name }) => name));
+  const names = namesIn(sample).filter((name) => own.has(name));
   const message = MESSAGES.find((name) => names.includes(name));
   const others = names.filter((name) => name !== message && (varies(name) || sample.length === 1));
   const hasMessage = message && sample.every((line) => fieldValue(line, message));

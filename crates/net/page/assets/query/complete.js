@@ -3,7 +3,7 @@
 import { ask, labelNames, labelValues, within } from '../api/api.js';
 import { fieldName, isBeyondAscii } from '../lines/fields.js';
 import { settings } from '../shell/settings.js';
-import { quote, tokens } from './logql.js';
+import { ALL_STREAMS, escaped, quote, tokens } from './logql.js';
 import { isPlain, spelled, split } from './words.js';
 
 /**
@@ -14,7 +14,7 @@ import { isPlain, spelled, split } from './words.js';
  * @property {number} [back] number of characters to move the caret back afterwards
  */
 
-/** @typedef {{ from: number, choices: Choice[] | Promise<Choice[]> }} Completion */
+/** @typedef {{ from: number, after?: number, choices: Choice[] | Promise<Choice[]> }} Completion `after` counts the rest of the word */
 /** @typedef {import('./logql.js').Token} Token */
 
 /** `¦` marks the caret's position after insertion. */
@@ -77,6 +77,8 @@ const OPERATORS = ['=', '!=', '=~', '!~'];
 /** The end of a plain search: a field with the start of its value, or the start of a name. */
 const NAME = String.raw`(?:[\w.]|[^\s\p{ASCII}])`;
 const LAST_TERM = new RegExp(String.raw`(?:^|[\s(}])-?(?:(${NAME}+):=?([^\s"()<>]*)|(${NAME}*))$`, 'u');
+const REST_OF_NAME = new RegExp(`^${NAME}*:?`, 'u');
+const REST_OF_VALUE = /^(?:"(?:[^"\\]|\\.)*"|[^\s()]*)/;
 
 /** The last choices for a plain search, so that each further letter needs no request. */
 let known = { key: '', choices: Promise.resolve(/** @type {Choice[]} */ ([])) };
@@ -104,45 +106,58 @@ export function complete(query, caret, span) {
   const isSelecting = open >= 0 && !before.slice(open).some((token) => token.text === '}');
   const isTyping = last?.kind === 'word' && last.end === caret;
   const from = isTyping ? last.start : caret;
+  const after = isTyping ? (/^\w*/.exec(query.slice(caret))?.[0].length ?? 0) : 0;
   const previous = before.at(isTyping ? -2 : -1);
   if (last?.kind === 'string' && last.isOpen) {
     const [name, operator] = before.slice(-3);
     if (name?.kind !== 'word' || !OPERATORS.includes(operator?.text)) return null;
     const rest = query.slice(caret);
-    const isClosed = rest.startsWith('"') || rest.startsWith('`');
+    const all = tokens(query);
+    // If a quote is missing, the next one begins another string.
+    const isBalanced = all.every(({ isOpen }) => !isOpen);
+    const end = isBalanced ? (all.find(({ start }) => start === last.start)?.end ?? 0) - 1 : caret;
+    const [mark] = last.text;
+    const isClosed = query[end] === mark;
+    const written = (/** @type {string} */ value) => {
+      const text = operator.text.endsWith('~') ? escaped(value) : value;
+      return mark === '`' ? text : quote(text).slice(1, -1);
+    };
     const values = isSelecting
       ? labelValues(name.text, span, others(before, open))
       : fieldValues(name.text, query, before, span);
     const choices = values.then((found) =>
       found.map((value) => ({
         text: value,
-        insert: quote(value).slice(1, -1) + (isClosed ? '' : `"${isSelecting && !rest.includes('}') ? '}' : ''}`),
+        insert: written(value) + (isClosed ? '' : `${mark}${isSelecting && !rest.includes('}') ? '}' : ''}`),
         back: isClosed ? -1 : 0,
       })),
     );
-    return { from: last.start + 1, choices };
+    return { from: last.start + 1, after: end - caret, choices };
   }
   if (isSelecting) {
     if (previous?.text !== '{' && previous?.text !== ',') return null;
-    const hasOperator = /^\s*[=!]/.test(query.slice(caret));
+    const hasOperator = /^\s*[=!]/.test(query.slice(caret + after));
     const names = labelNames(span, others(before, open));
     return {
       from,
+      after,
       choices: names.then((found) => found.map((name) => ({ text: name, insert: hasOperator ? name : `${name}="` }))),
     };
   }
   if (isNaming(before, isTyping)) {
-    return { from, choices: names(query, before, span).then((found) => found.filter(isLabel)) };
+    return { from, after, choices: names(query, before, span).then((found) => found.filter(isLabel)) };
   }
   if (previous?.text === '|') {
+    const hasOperator = /^\s*[=!<>]/.test(query.slice(caret + after));
     const fields = names(query, before, span).then((found) =>
       found.map((field) => ({
         ...field,
-        insert: isLabel(field) ? `${field.text}="` : `fields label=${quote(field.text)}`,
+        insert: isLabel(field) ? field.text + (hasOperator ? '' : '="') : `fields label=${quote(field.text)}`,
       })),
     );
     return {
       from,
+      after,
       choices: fields.then(
         (found) => [...fixed(STAGES), ...found],
         () => fixed(STAGES),
@@ -150,7 +165,7 @@ export function complete(query, caret, span) {
     };
   }
   const isBegin = !previous || ['(', '+', '-', '*', '/', 'and', 'or', 'unless'].includes(previous.text);
-  if (isBegin) return { from, choices: fixed(FUNCTIONS) };
+  if (isBegin) return { from, after, choices: fixed(FUNCTIONS) };
   if (
     !isTyping &&
     (previous.text === '}' || previous.kind === 'string' || previous.kind === 'word') &&
@@ -179,12 +194,13 @@ function completeWords(query, caret, span) {
   if (!word || before.split('"').length % 2 === 0) return null;
   const [, name, value, start] = word;
   const typed = value ?? start;
-  const lines = selector || '{service_name=~".+"}';
+  const lines = selector || ALL_STREAMS;
   const key = JSON.stringify([settings.tenant, lines, name, Math.floor(span.from / 60e3), Math.floor(span.to / 60e3)]);
   if (known.key !== key) known = { key, choices: name ? valuesOf(name, lines, span) : namesOf(lines, span) };
   // The first word may also begin a function.
   const functions = before.trim() === typed ? fixed(FUNCTIONS) : [];
-  return { from: caret - typed.length, choices: known.choices.then((choices) => [...choices, ...functions]) };
+  const after = (name ? REST_OF_VALUE : typed ? REST_OF_NAME : /^/).exec(query.slice(caret))?.[0].length;
+  return { from: caret - typed.length, after, choices: known.choices.then((choices) => [...choices, ...functions]) };
 }
 
 /** @param {string} selector @param {import('../time/time.js').Span} span */

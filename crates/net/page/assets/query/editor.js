@@ -9,20 +9,22 @@ import { isPlain } from './words.js';
 /** Debounce delay before requesting completions. */
 const PAUSE_MS = 90;
 
+/** The least height of a keyboard on the screen, in pixels. */
+const KEYBOARD_MIN = 150;
+
 export class Editor {
-  /** @param {() => import('../time/time.js').Span} span @param {() => void} run @param {() => void} changed @param {() => void} leave */
-  constructor(span, run, changed, leave) {
-    this.leave = leave;
-    this.span = span;
-    this.run = run;
-    this.changed = changed;
+  /** @param {{ span: () => import('../time/time.js').Span, run: () => void, changed: () => void, leave: () => void }} page */
+  constructor(page) {
+    this.page = page;
     this.area = byId('query', HTMLTextAreaElement);
     this.copy = byId('painted', HTMLElement);
     this.menu = byId('completion', HTMLElement);
     this.problem = byId('problem', HTMLElement);
     /** @type {import('./complete.js').Choice[]} */
     this.choices = [];
+    /** A choice replaces the text from this offset to the caret, and this many characters after it. */
     this.from = 0;
+    this.after = 0;
     this.at = 0;
     /** Whether an arrow key has selected a choice. Only then does Enter accept it instead of running the query. */
     this.hasChosen = false;
@@ -31,9 +33,8 @@ export class Editor {
     this.area.addEventListener('input', () => {
       // After typing, Enter runs the query instead of accepting an earlier selection.
       this.hasChosen = false;
-      this.paint();
       this.clear();
-      this.changed();
+      page.changed();
       // New choices take a request. Meanwhile, a key must not take one that no longer fits the text.
       this.offer(this.choices, this.from);
       this.suggest(PAUSE_MS);
@@ -41,6 +42,11 @@ export class Editor {
     this.area.addEventListener('keydown', (event) => this.key(event));
     this.area.addEventListener('blur', () => this.close());
     this.area.addEventListener('click', () => this.close());
+    // The choices are for the place of the caret.
+    this.area.addEventListener(
+      'keyup',
+      ({ key }) => ['ArrowLeft', 'ArrowRight', 'Home', 'End'].includes(key) && this.close(),
+    );
   }
 
   get value() {
@@ -51,7 +57,6 @@ export class Editor {
     if (text !== this.area.value) this.area.value = text;
     this.close();
     this.clear();
-    this.paint();
   }
 
   /** @param {number} [wrong] offset of an error */
@@ -88,7 +93,17 @@ export class Editor {
     );
   }
 
+  /** Offers another query below the error. @param {string} text @param {string} query @param {() => void} run */
+  advise(text, query, run) {
+    if (this.problem.hidden) show(this.problem);
+    this.problem.hidden = false;
+    const button = el('button', { class: 'plain', onclick: run }, el('code', null, query));
+    this.problem.append(el('small', { class: 'hint' }, `${text} Try `, button));
+  }
+
   clear() {
+    this.paint();
+    this.problem.classList.remove('placed');
     this.problem.hidden = true;
     this.area.removeAttribute('aria-invalid');
   }
@@ -103,13 +118,15 @@ export class Editor {
 
   async look() {
     const { selectionStart: caret, selectionEnd, value } = this.area;
-    const completion = caret === selectionEnd ? complete(value, caret, this.span()) : null;
+    const completion = caret === selectionEnd ? complete(value, caret, this.page.span()) : null;
     this.asked += 1;
     const asked = this.asked;
     if (!completion) return this.close();
     const choices = await Promise.resolve(completion.choices).catch(() => []);
     // Discard the result if a newer one was asked for, or the user has left.
-    if (asked === this.asked && document.activeElement === this.area) this.offer(choices, completion.from);
+    if (asked !== this.asked || document.activeElement !== this.area) return;
+    this.after = completion.after ?? 0;
+    this.offer(choices, completion.from);
   }
 
   /**
@@ -140,7 +157,8 @@ export class Editor {
           id: `option${at}`,
           role: 'option',
           'aria-selected': at === this.at,
-          onpointerdown: (/** @type {Event} */ event) => {
+          // A finger sends this only for a tap, and so can scroll the list.
+          onmousedown: (/** @type {Event} */ event) => {
             event.preventDefault();
             this.take(choice);
           },
@@ -176,12 +194,14 @@ export class Editor {
 
   /** @param {import('./complete.js').Choice} choice */
   take(choice) {
-    const caret = this.area.selectionStart;
+    const end = this.area.selectionStart + this.after;
+    // An input method would insert its unfinished syllable again, unless it loses the focus first.
+    this.area.blur();
     this.area.focus();
-    this.area.setSelectionRange(this.from, caret);
+    this.area.setSelectionRange(this.from, end);
     // Only `execCommand` makes the insertion undoable with Ctrl-Z.
     if (!document.execCommand('insertText', false, choice.insert))
-      this.area.setRangeText(choice.insert, this.from, caret, 'end');
+      this.area.setRangeText(choice.insert, this.from, end, 'end');
     const at = this.from + choice.insert.length - (choice.back ?? 0);
     this.area.setSelectionRange(at, at);
     announce(choice.insert);
@@ -203,12 +223,17 @@ export class Editor {
       if (isOpen && this.hasChosen) this.take(this.choices[this.at]);
       else {
         this.close();
-        this.run();
+        // The focus stays for further words, unless a keyboard on the screen would then hide the result.
+        if (visualViewport && visualViewport.height * visualViewport.scale < innerHeight - KEYBOARD_MIN)
+          this.area.blur();
+        this.page.run();
       }
     } else if (event.key === 'Tab' && isOpen && !event.shiftKey) this.take(this.choices[this.at]);
     else if (event.key === 'Escape' && isOpen) this.close();
-    else if (event.key === 'Escape') this.leave();
-    else if (event.key === ' ' && event.ctrlKey) this.look();
+    else if (event.key === 'Escape') {
+      this.area.blur();
+      this.page.leave();
+    } else if (event.key === ' ' && event.ctrlKey) this.look();
     else if (isOpen && (event.key === 'ArrowDown' || event.key === 'ArrowUp')) {
       const by = event.key === 'ArrowDown' ? (this.hasChosen ? 1 : 0) : -1;
       this.at = (this.at + by + this.choices.length) % this.choices.length;

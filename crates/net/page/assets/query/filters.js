@@ -1,96 +1,105 @@
-// Query controls for users unfamiliar with LogQL: a button per label matcher and an input for a text filter. They only
-// edit the query in the editor, which remains the source of truth.
+// The controls below the editor: a button for each matcher of the typed selector, an input for its text filter, and a
+// button for each added filter.
 
 import { labelNames, labelValues } from '../api/api.js';
 import { byId, el, show } from '../shell/dom.js';
 import { chooser, popup } from '../shell/popup.js';
-import { findsLines, parts, withMatcher, withoutMatcher, withText } from './logql.js';
-import { isPlain } from './words.js';
+import { resolve } from '../time/time.js';
+import { ALL_STREAMS, isKeyword, parts, quote, withMatcher, withoutMatcher, withText } from './logql.js';
+import { filtersIn, selectable, titleOf, toggled, valueFilter } from './refine.js';
+import { isPlain, isSearch, split } from './words.js';
 
 const WORDS = { '=': 'is', '!=': 'is not', '=~': 'matches', '!~': 'does not match' };
 
 export class Filters {
-  /** @param {() => string} query @param {(query: string) => void} run @param {() => import('../time/time.js').Span} span */
-  constructor(query, run, span) {
-    this.query = query;
-    this.run = run;
-    this.span = span;
+  /** @param {import('../shell/page.js').Page} page */
+  constructor(page) {
+    this.page = page;
     this.root = byId('filters', HTMLElement);
     this.chips = byId('chips', HTMLElement);
     this.text = byId('contains', HTMLInputElement);
     const take = () => {
-      const changed = withText(this.query(), this.text.value);
-      if (changed !== this.query()) this.run(changed);
+      const query = withText(page.editor.value, this.text.value);
+      if (query !== page.editor.value) page.submit({ query });
     };
     this.text.addEventListener('keydown', (event) => event.key === 'Enter' && take());
     this.text.addEventListener('change', take);
   }
 
-  /** Updates the controls from the query. */
   draw() {
-    const query = this.query();
+    const { editor, state } = this.page;
+    const query = editor.value;
     const found = parts(query);
-    const isEmpty = !query.trim();
-    this.root.hidden = !found && !isEmpty && !findsLines(query) && !isPlain(query);
+    const added = filtersIn(state.stages).map((filter) => this.addedChip(filter));
+    this.root.hidden = query.trim() !== '' && !isSearch(query) && !added.length;
     this.text.parentElement?.toggleAttribute('hidden', !found || isPlain(query));
     if (document.activeElement !== this.text) this.text.value = found?.contains?.text ?? '';
-    const chips = (found?.matchers ?? []).map(({ name, op, value }, index) => {
-      const word = WORDS[/** @type {keyof typeof WORDS} */ (op)] ?? op;
-      const change = el(
-        'button',
-        { title: `${name} ${word} ${value}` },
-        el('span', { class: 'quiet' }, `${name}${op === '=' ? '' : ` ${word}`} `),
-        value || '“”',
-      );
-      const others = parts(withoutMatcher(query, index))
-        ? withoutMatcher(query, index).replace(/\}[\s\S]*$/, '}')
-        : undefined;
-      popup(change, `Another value of ${name}`, (close) => [
-        chooser(
-          `Value of ${name}`,
-          labelValues(name, this.span(), others),
-          (choice) => {
-            close();
-            const { start, end } = /** @type {NonNullable<ReturnType<typeof parts>>} */ (parts(this.query())).matchers[
-              index
-            ];
-            this.run(`${this.query().slice(0, start)}${name}=${JSON.stringify(choice)}${this.query().slice(end)}`);
-          },
-          true,
-        ),
-      ]);
-      return el(
-        'span',
-        { class: 'chip' },
-        change,
-        el(
-          'button',
-          { 'aria-label': `Remove ${name}`, onclick: () => this.run(withoutMatcher(this.query(), index)) },
-          '×',
-        ),
-      );
-    });
-    const add = el('button', { class: 'add' }, chips.length || !isEmpty ? '+ Label' : 'Pick a label');
-    const selector = found ? query.slice(found.open, found.close + 1) : undefined;
-    popup(add, 'One more label', (close) => [
-      chooser('Label', labelNames(this.span(), selector), (name) => {
-        const panel = /** @type {HTMLElement} */ (add.nextElementSibling);
-        show(
-          panel,
-          chooser(
-            `Value of ${name}`,
-            labelValues(name, this.span(), selector),
-            (value) => {
-              close();
-              this.run(withMatcher(this.query(), name, '=', value));
-            },
-            true,
-          ),
-        );
-        panel.querySelector('input')?.focus();
-      }),
-    ]);
+    const typed = (found?.matchers ?? []).map((matcher, index) => this.matcherChip(query, matcher, index));
     // Do not redraw while a panel is open, because that would remove it.
-    if (!this.chips.querySelector(':popover-open')) show(this.chips, ...chips, add);
+    if (!this.chips.querySelector(':popover-open')) show(this.chips, ...typed, ...added, this.adder(query));
+  }
+
+  /** @param {string} filter */
+  addedChip(filter) {
+    const title = titleOf(filter);
+    const onclick = () => this.page.actions.toggleStages(filter);
+    const remove = el('button', { 'aria-label': `Remove the filter ${title}`, onclick }, '×');
+    return el('span', { class: 'chip added' }, el('code', { title: filter }, title), remove);
+  }
+
+  /** @param {string} query @param {import('./logql.js').Matcher} matcher @param {number} index */
+  matcherChip(query, { name, op, value, start, end }, index) {
+    const { page } = this;
+    const word = WORDS[/** @type {keyof typeof WORDS} */ (op)] ?? op;
+    const change = el(
+      'button',
+      { title: `${name} ${word} ${value}` },
+      el('span', { class: 'quiet' }, `${name}${op === '=' ? '' : ` ${word}`} `),
+      value || '“”',
+    );
+    const without = withoutMatcher(query, index);
+    const { selector, words } = split(without);
+    popup(change, `Another value of ${name}`, (close) => {
+      const chosen = (/** @type {string} */ choice) => {
+        close();
+        const matcher = `${name}${op.startsWith('!') ? '!=' : '='}${quote(choice)}`;
+        page.submit({ query: query.slice(0, start) + matcher + query.slice(end) });
+      };
+      const others = selector === ALL_STREAMS ? undefined : selector;
+      return [chooser(`Value of ${name}`, labelValues(name, resolve(page.state), others), chosen, true)];
+    });
+    // Words need no selector, unless they would be read otherwise without it.
+    const needsNone = words ? isPlain(without) && isPlain(words) && !split(words).selector : !page.keptStages;
+    const rest = selector === ALL_STREAMS && needsNone ? words : without;
+    const remove = el('button', { 'aria-label': `Remove ${name}`, onclick: () => page.submit({ query: rest }) }, '×');
+    return el('span', { class: 'chip' }, change, rest !== query && remove);
+  }
+
+  /** Returns the button that asks for a label, and then for its value. @param {string} query */
+  adder(query) {
+    const { page } = this;
+    const { selector } = split(query);
+    const button = el('button', { class: 'add' }, query.trim() ? '+ Label' : 'Pick a label');
+    const add = (/** @type {string} */ name, /** @type {string} */ value) => {
+      if (!isKeyword(name) && (selector || !query.trim()))
+        return page.submit({ query: withMatcher(query, name, value) });
+      const filter = valueFilter(selectable({ name, origin: 'stream' }, []), value, true);
+      const stages = page.keptStages;
+      page.submit({ query: query.trim() || '*', stages: stages.includes(filter) ? stages : toggled(stages, filter) });
+    };
+    popup(button, 'One more label', (close) => {
+      const span = resolve(page.state);
+      const askForValue = (/** @type {string} */ name) => {
+        const panel = /** @type {HTMLElement} */ (button.nextElementSibling);
+        const chosen = (/** @type {string} */ value) => {
+          close();
+          add(name, value);
+        };
+        show(panel, chooser(`Value of ${name}`, labelValues(name, span, selector || undefined), chosen, true));
+        panel.querySelector('input')?.focus();
+      };
+      return [chooser('Label', labelNames(span, selector || undefined), askForValue)];
+    });
+    return button;
   }
 }

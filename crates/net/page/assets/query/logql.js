@@ -5,7 +5,17 @@
 /** @typedef {{ kind: Kind, text: string, start: number, end: number, isOpen?: boolean }} Token */
 /** @typedef {{ name: string, op: string, value: string, start: number, end: number }} Matcher */
 
-const TOKEN = /#[^\n]*|"(?:[^"\\\n]|\\.)*"?|`[^`]*`?|[A-Za-z_$][\w.:$]*|\d[\w.]*|\|[=~>]|!~|!=|!>|=~|==|>=|<=|[^\s]/gy;
+export const ALL_STREAMS = '{service_name=~".+"}';
+
+/** The words that cannot be the name of a label in a query. */
+const KEYWORD =
+  /^(and|bool|by|decolorize|drop|group_left|group_right|ignoring|json|keep|label_format|line_format|logfmt|offset|on|or|pattern|regexp|unless|unpack|unwrap|without)$/i;
+
+/** The stages after which a parser must run again, because they change the line or remove labels. */
+const RESETS = ['line_format', 'unpack', 'decolorize', 'label_format', 'keep', 'drop'];
+
+const TOKEN =
+  /(?:#|\/\/)[^\n]*|\/\*[\s\S]*?\*\/|"(?:[^"\\\n]|\\.)*"?|`[^`]*`?|[A-Za-z_$][\w.:$]*|\d[\w.]*|\|[=~>]|!~|!=|!>|=~|==|>=|<=|[^\s]/gy;
 
 /** @param {string} query @returns {Token[]} */
 export function tokens(query) {
@@ -27,7 +37,7 @@ export function tokens(query) {
 function token(text, start) {
   const first = text[0];
   const end = start + text.length;
-  if (first === '#') return { kind: 'comment', text, start, end };
+  if (/^(#|\/[/*])/.test(text)) return { kind: 'comment', text, start, end };
   if (first === '"' || first === '`') {
     const isOpen = text.length === 1 || !text.endsWith(first) || (first === '"' && /[^\\](\\\\)*\\"$/.test(text));
     return { kind: 'string', text, start, end, isOpen };
@@ -56,6 +66,11 @@ export function unquote(literal) {
   }
 }
 
+/** @param {string} name */
+export function isKeyword(name) {
+  return KEYWORD.test(name);
+}
+
 /** Returns whether `query` is a log query rather than a metric query. @param {string} query */
 export function findsLines(query) {
   const first = tokens(query).find((token) => token.kind !== 'comment' && token.text !== '(');
@@ -76,7 +91,7 @@ export function findsLines(query) {
  * @param {string} query @returns {Parts | null}
  */
 export function parts(query) {
-  const all = tokens(query).filter((token) => token.kind !== 'comment');
+  const all = codeOf(query);
   if (all[0]?.text !== '{') return null;
   /** @type {Matcher[]} */
   const matchers = [];
@@ -96,29 +111,31 @@ export function parts(query) {
   return { matchers, open: all[0].start, close: close.start, contains };
 }
 
-/** Adds a label matcher. @param {string} query @param {string} name @param {string} op @param {string} value */
-export function withMatcher(query, name, op, value) {
-  const found = parts(query);
-  const matcher = `${name}${op}${quote(value)}`;
-  if (!found) return findsLines(query) && !/^\s*\{\s*"/.test(query) ? query : `{${matcher}} ${query}`.trim();
-  const same = found.matchers.find((m) => m.name === name && m.op === '=' && op === '=');
+/** Sets the value of a label in a selector, or begins a query with it. @param {string} query @param {string} name @param {string} value */
+export function withMatcher(query, name, value) {
+  const matcher = `${name}=${quote(value)}`;
+  const same = parts(query)?.matchers.find((m) => m.name === name && m.op === '=');
   if (same) return query.slice(0, same.start) + matcher + query.slice(same.end);
-  const others = query
-    .slice(found.open + 1, found.close)
-    .trimEnd()
-    .replace(/,$/, '');
-  return `${query.slice(0, found.open)}{${others}${others.trim() ? ', ' : ''}${matcher}${query.slice(found.close)}`;
+  return query.trim() ? withMatchers(query, matcher) : `{${matcher}}`;
 }
 
-/** Removes the matcher at `index`. @param {string} query @param {number} index */
+/** Adds to the selector of a log query. @param {string} query @param {string} matchers */
+export function withMatchers(query, matchers) {
+  const code = codeOf(query);
+  const last = code[code.findIndex(({ text }) => text === '}') - 1];
+  if (!last) return query;
+  const joint = last.text === '{' ? '' : last.text === ',' ? ' ' : ', ';
+  return query.slice(0, last.end) + joint + matchers + query.slice(last.end);
+}
+
+/** Removes the matcher at `index`. If the others select nothing by themselves, all streams take its place. @param {string} query @param {number} index */
 export function withoutMatcher(query, index) {
   const found = parts(query);
   if (!found) return query;
-  const left = found.matchers.filter((_, at) => at !== index).map((m) => query.slice(m.start, m.end));
-  if (left.length) return `{${left.join(', ')}${query.slice(found.close)}`;
-  // Stages need a selector, but plain words do not.
-  const rest = query.slice(found.close + 1).trim();
-  return /^[|!#]/.test(rest) ? '' : rest;
+  const left = found.matchers.filter((_, at) => at !== index);
+  const selects = left.some(({ op, value }) => (op.startsWith('!') ? value === '' : !['', '.*'].includes(value)));
+  const texts = [...(selects ? [] : [ALL_STREAMS.slice(1, -1)]), ...left.map((m) => query.slice(m.start, m.end))];
+  return `${query.slice(0, found.open)}{${texts.join(', ')}${query.slice(found.close)}`;
 }
 
 /** Sets the first line filter to `text`. @param {string} query @param {string} text */
@@ -131,24 +148,44 @@ export function withText(query, text) {
   return before + filter + (after && !/^\s/.test(after) ? ` ${after}` : after);
 }
 
-/** Appends a stage. @param {string} query @param {string} stage */
+/** Appends a stage, within the parentheses that a query may have around it. @param {string} query @param {string} stage */
 export function withStage(query, stage) {
-  const last = tokens(query).at(-1);
-  return `${query.trimEnd()}${last?.kind === 'comment' ? '\n' : ' '}${stage}`;
+  const code = codeOf(query);
+  const end = code.at(-1 - code.findIndex(({ text }) => text !== '('))?.end ?? query.length;
+  // A comment stays at the end, where it hides no stage.
+  return `${query.slice(0, end)} ${stage}${query.slice(end).trimEnd()}`;
 }
 
-/** Appends a stage, unless the query has it. @param {string} query @param {string} stage */
+/** Appends a stage, unless the query has its labels already. @param {string} query @param {string} stage */
 export function withStageOnce(query, stage) {
-  const code = (/** @type {string} */ text) =>
-    ` ${tokens(text)
-      .map((token) => token.text)
-      .join(' ')} `;
-  // With arguments, a parser sets other labels.
-  const hasIt = () =>
-    code(query)
-      .split(code(stage))
-      .some((rest, at) => at > 0 && !/^[\p{L}_]/u.test(rest));
-  return !stage || hasIt() ? query : withStage(query, stage);
+  const stages = stagesOf(query).map((words) => words.join(' '));
+  const current = stages.slice(stages.findLastIndex((text) => RESETS.includes(text.split(' ')[0])) + 1);
+  return !stage || current.includes(stagesOf(stage)[0].join(' ')) ? query : withStage(query, stage);
+}
+
+/** Returns whether a log query has the stage `name`, or its alias. @param {string} query @param {string} name */
+export function hasStage(query, name) {
+  return stagesOf(query).some(([first, next]) => first === `__${name}__` || (first === name && !/^[=!<>]/.test(next)));
+}
+
+/** @param {string} query */
+function codeOf(query) {
+  return tokens(query).filter(({ kind }) => kind !== 'comment');
+}
+
+/** Returns the tokens after each `|` of a log query, except those of its inner queries. @param {string} query */
+function stagesOf(query) {
+  const code = codeOf(query);
+  /** @type {string[][]} */
+  const stages = [];
+  let depth = -code.findIndex(({ text }) => text !== '(');
+  for (const { text } of code) {
+    depth += Number(text === '(') - Number(text === ')');
+    if (depth === 0 && text === '|') stages.push([]);
+    else if (depth === 0 && /^(\|[=~>]|!>)$/.test(text)) stages.push([text]);
+    else if (depth >= 0) stages.at(-1)?.push(text);
+  }
+  return stages;
 }
 
 /** Returns the stage that picks some of all matching lines: `top`, `bottom`, `first` or `last`. @param {string} query */

@@ -2,8 +2,8 @@
 
 /**
  * @typedef {object} State
- * @property {string} query
- * @property {string} stages LogQL that follows a plain search
+ * @property {string} query the typed text
+ * @property {string} stages the filters that clicks have added, one on each line
  * @property {string} from
  * @property {string} to
  * @property {import('../charts/metric.js').View | 'patterns' | 'usage' | 'rules'} view

@@ -1,7 +1,7 @@
-// Plain search. The server turns it into LogQL; the page only recognizes it and adds terms to it.
+// Plain search. The server turns it into LogQL; the page only recognizes it.
 
 import { ask, within } from '../api/api.js';
-import { parts, quote, tokens, unquote, withStage } from './logql.js';
+import { ALL_STREAMS, findsLines, parts, tokens, unquote } from './logql.js';
 
 /** The start of a selector, or of an unfinished metric query. Their mistakes are for the server to explain. */
 const SELECTOR = /^[\s(]*\{(?!\s*(?:["\d]|'\w*'?\s*:|\w*\s*:(?!\s*")))|\(\s*\{\s*\w+\s*[=!]|vector\(/;
@@ -23,6 +23,11 @@ export function isPlain(text) {
   return words !== '' && !SELECTOR.test(code) && !RANGE.test(code) && !FUNCTION.test(code);
 }
 
+/** Returns whether `text` finds lines, as words or as LogQL. @param {string} text */
+export function isSearch(text) {
+  return isPlain(text) || findsLines(text);
+}
+
 /**
  * @param {string} text @param {import('../time/time.js').Span} span @param {AbortSignal} signal
  * @returns {Promise<{ query: string, warnings: string[] }>}
@@ -38,13 +43,12 @@ export function toWords(query) {
   const [bar, stage, text, more] = tokens(stages);
   if (bar?.text !== '|' || stage?.text !== 'search' || text?.kind !== 'string' || more) return query;
   const words = unquote(text.text);
-  const search = selector === '{service_name=~".+"}' ? words : `${selector} ${words}`;
+  const search = selector === ALL_STREAMS ? words : `${selector} ${words}`;
   return isPlain(search) && split(search).words === words ? search : query;
 }
 
 /** Returns the term for a field with exactly this value. @param {string} name @param {string} value */
 export function term(name, value) {
-  if (!value) return `-${name}:*`;
   return `${name}:=${spelled(value)}`;
 }
 
@@ -56,16 +60,4 @@ export function spelled(value) {
 /** Replaces the words of a plain search. @param {string} text @param {string} words */
 export function withWords(text, words) {
   return [split(text).selector, words].filter(Boolean).join(' ');
-}
-
-/** Adds words to LogQL. Unlike a label filter, they test every element of an array. @param {string} query @param {string} words */
-export function withSearch(query, words) {
-  return withStage(query, `| search ${quote(words)}`);
-}
-
-/** Adds a term that every line must meet. @param {string} text @param {string} added */
-export function withTerm(text, added) {
-  const { selector, words } = split(text);
-  const outside = words.replace(/"(?:[^"\\]|\\.)*"|\([^()]*\)/g, 'x');
-  return [selector, /\sOR\s/.test(outside) ? `(${words})` : words, added].filter(Boolean).join(' ');
 }

@@ -74,6 +74,12 @@ export function modal(title, content, tools) {
   return { close, signal: open.signal };
 }
 
+/** Closes all dialogs and panels, which belong to the search that was in view. */
+export function closePopups() {
+  for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+  for (const panel of document.querySelectorAll(':popover-open')) /** @type {HTMLElement} */ (panel).hidePopover();
+}
+
 /** Positions a panel below an element, within the window. @param {HTMLElement} panel @param {Element} anchor */
 export function place(panel, anchor) {
   const at = anchor.getBoundingClientRect();

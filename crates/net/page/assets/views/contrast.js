@@ -2,8 +2,6 @@
 
 import { ask, nanos, within } from '../api/api.js';
 import { count, percent, several } from '../charts/numbers.js';
-import { withStage } from '../query/logql.js';
-import { isPlain, term, withTerm } from '../query/words.js';
 import { announce, el, overBar, show, table } from '../shell/dom.js';
 import { writeSpan } from '../time/time.js';
 
@@ -185,13 +183,8 @@ function nameOf({ field, kind }) {
 
 /** @param {Value} found @param {import('../query/refine.js').Actions} actions @param {string} text */
 function filterButton(found, actions, text) {
-  const { field, value, filter, kind = 'value' } = found;
-  const keep = (/** @type {string} */ query) =>
-    isPlain(query) ? withTerm(query, term(field, value)) : withStage(query, filter);
-  // Plain search has words only for whole values.
-  const onclick = () =>
-    kind === 'value' || kind === 'element' ? actions.edit(keep) : actions.addStages(filter, 'lines');
-  return el('button', { onclick, 'aria-label': `Filter for ${nameOf(found)} ${value}` }, text);
+  const onclick = () => actions.addStages(found.filter, 'lines');
+  return el('button', { onclick, 'aria-label': `Filter for ${nameOf(found)} ${found.value}` }, text);
 }
 
 /** @param {number} lines @param {number} part */

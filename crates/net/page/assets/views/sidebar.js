@@ -4,16 +4,16 @@ import { detectedFields } from '../api/api.js';
 import { hasTooManyValues } from '../api/counts.js';
 import { sent } from '../api/query.js';
 import { count, several, short } from '../charts/numbers.js';
-import { asLabel, elementsIn, fewest, namesIn, stagesFor } from '../lines/fields.js';
+import { isBound, namesIn } from '../lines/fields.js';
 import { columnOf } from '../lines/table.js';
-import { needsWholeRange, withStageOnce } from '../query/logql.js';
-import { filterFor, filterOut } from '../query/refine.js';
+import { needsWholeRange } from '../query/logql.js';
+import { having, selectable, valueFilter } from '../query/refine.js';
 import { el, show } from '../shell/dom.js';
 import { writeSpan } from '../time/time.js';
 import { frequentValues } from './top.js';
 
 /** @typedef {import('../lines/lines.js').Line} Line */
-/** @typedef {Omit<import('../query/refine.js').Field, 'value'> & { values?: number, elements?: string[] }} Field */
+/** @typedef {import('../query/refine.js').Field & { values?: number }} Field */
 /** @typedef {{ query: string, span: import('../time/time.js').Span, signal: AbortSignal, actions: import('../query/refine.js').Actions }} Search */
 
 /** Number of values that a field shows. */
@@ -40,14 +40,12 @@ const chosen = new Map();
 export async function sidebar(root, search, lines, isCheap, isWhole = isCheap || needsWholeRange(search.query)) {
   const streams = [...new Set(lines.map((line) => line.stream))];
   /** @type {Field[]} */
-  const labels = [...new Set(streams.flatMap(Object.keys))]
-    .sort()
-    .map((name) => ({ name, origin: 'stream', stage: '' }));
+  const labels = [...new Set(streams.flatMap(Object.keys))].sort().map((name) => ({ name, origin: 'stream' }));
   // A search that has needed slices would time out as a whole.
   const { from, to } = search.span;
   const near = { from: Math.max(from, lines[0].ms - NEAR_MS), to: Math.min(to, lines[0].ms + NEAR_MS) };
   const isPart = !isWhole && (near.from > from || near.to < to);
-  const { fields, isSample } = await fieldsIn(isPart ? { ...search, span: near } : search, lines);
+  const { fields, isSample } = await fieldsIn(isPart ? { ...search, span: near } : search);
   // The fields of the first lines go first, because prose with a `=` yields many rare ones.
   const common = new Set(namesIn(lines.slice(0, NEWEST)));
   fields.sort((a, b) => Number(common.has(b.name)) - Number(common.has(a.name)) || a.name.localeCompare(b.name));
@@ -73,13 +71,7 @@ export async function sidebar(root, search, lines, isCheap, isWhole = isCheap ||
     isPart && el('button', { class: 'plain', onclick: widen }, 'Use the whole range'),
   );
   const entries = (/** @type {Field[]} */ group) =>
-    group.map((field) =>
-      entry(
-        { ...field, elements: elementsIn(lines, field.name) },
-        search,
-        chosen.get(field.name) ?? telling.includes(field),
-      ),
-    );
+    group.map((field) => entry(field, search, lines, chosen.get(field.name) ?? telling.includes(field)));
   show(
     root,
     el('h2', null, 'Labels'),
@@ -93,25 +85,23 @@ export async function sidebar(root, search, lines, isCheap, isWhole = isCheap ||
 /**
  * Returns the fields that the server detects in the range.
  *
- * @param {Search} search @param {Line[]} lines @returns {Promise<{ fields: Field[], isSample: boolean }>}
+ * @param {Search} search @returns {Promise<{ fields: Field[], isSample: boolean }>}
  */
-async function fieldsIn({ query, span, signal }, lines) {
+async function fieldsIn({ query, span, signal }) {
   const { fields: detected, isSample } = await detectedFields(sent(query, span).text, span, signal);
   /** @type {Field[]} */
   const fields = detected
-    .filter(({ label }) => !label.startsWith('__'))
+    .filter(({ label }) => !label.startsWith('__') && !isBound(label))
     .map(({ label: name, parsers, cardinality: values }) => {
-      // Only the lines tell whether values have colours, which `logfmt` would keep.
-      const stages = parsers ? [...parsers.map((parser) => `| ${parser}`), ...(stagesFor(lines, name) ?? [])] : [];
       // The parser `json` finds single values, and only `fields` enters arrays.
       const isArray = parsers?.includes('json') && parsers.includes('fields');
-      return { name, origin: parsers ? 'line' : 'metadata', stage: fewest(stages).join(' ').trim(), values, isArray };
+      return { name, origin: parsers ? 'line' : 'metadata', values, isArray };
     });
   return { fields, isSample };
 }
 
-/** @param {Field} field @param {Search} search @param {boolean} open */
-function entry(field, search, open) {
+/** @param {Field} field @param {Search} search @param {Line[]} lines @param {boolean} open */
+function entry(field, search, lines, open) {
   const { name, values } = field;
   const body = el('div', null, el('small', null, 'Counting …'));
   const number = values !== undefined && el('small', null, `${short(values)} value${values === 1 ? '' : 's'}`);
@@ -129,7 +119,7 @@ function entry(field, search, open) {
   );
   const details = el('details', { open }, summary, body, uses);
   const fill = () =>
-    topValues(field, search).then(
+    topValues(selectable(field, lines), search).then(
       (rows) => show(body, ...rows),
       (error) =>
         show(
@@ -143,24 +133,21 @@ function entry(field, search, open) {
   return details;
 }
 
-/** @param {Field} field @param {Search} search */
+/** @param {import('../query/refine.js').Selectable} field @param {Search} search */
 async function topValues(field, { query, span, signal, actions }) {
-  const { name, elements = [] } = field;
-  const { label, stage } = asLabel(field);
-  const isArray = Boolean(field.isArray) || elements.length > 0;
-  const counted = { name, label, elements, isArray };
-  const top = await frequentValues(sent(withStageOnce(query, stage), span).text, counted, span, signal, VALUES_MAX);
+  const { name } = field;
+  const top = await frequentValues(having(sent(query, span).text, field), field, span, signal, VALUES_MAX);
   if (!top.length) return [el('small', null, 'No values')];
   const rows = top.map(({ value, lines }) => {
     const include = el(
       'button',
-      { title: `Filter for ${name} ${value}`, onclick: () => actions.edit(filterFor({ ...field, value, isArray })) },
+      { title: `Filter for ${name} ${value}`, onclick: () => actions.addStages(valueFilter(field, value, true)) },
       el('span', null, value),
       el('small', null, count(lines)),
     );
     include.style.setProperty('--share', `${(100 * lines) / top[0].lines}%`);
     const title = `Filter out ${name} ${value}`;
-    const exclude = () => actions.edit(filterOut({ ...field, value, isArray }));
+    const exclude = () => actions.addStages(valueFilter(field, value, false));
     return el('div', { class: 'top' }, include, el('button', { title, 'aria-label': title, onclick: exclude }, '−'));
   });
   return [el('p', { class: 'scope' }, 'Lines in the whole time range'), ...rows];

@@ -4,7 +4,7 @@ import { countLines, hasTooManyValues } from '../api/counts.js';
 import { count, several } from '../charts/numbers.js';
 import { plain } from '../lines/paint.js';
 import { withStage } from '../query/logql.js';
-import { term, withSearch } from '../query/words.js';
+import { valueFilter } from '../query/refine.js';
 import { el, overBar, show, table } from '../shell/dom.js';
 import { modal } from '../shell/popup.js';
 
@@ -39,7 +39,7 @@ export async function topValues(title, query, name, span, filter, traits = {}) {
   };
   try {
     const having = withStage(query, `| ${name}!=""`);
-    const { top, isExact } = await rank(having, { name: title, label: name, ...traits }, span, signal);
+    const { top, isExact } = await rank(having, { ...traits, name: title, label: name }, span, signal);
     const listed = top.reduce((sum, { lines }) => sum + lines, 0);
     const total = (await countLines(having, span, signal))[0]?.lines ?? 0;
     const rows = top.map(({ value, lines }) => [
@@ -48,7 +48,9 @@ export async function topValues(title, query, name, span, filter, traits = {}) {
       overBar(lines / total, `${((100 * lines) / total).toFixed(1)}%`),
       el('span', { class: 'do' }, button(value, true), button(value, false)),
     ]);
-    const rest = total > listed && !traits.isArray && ` ${count(total - listed)} have other values than these.`;
+    const rest = traits.isArray
+      ? ' A line can have several. Only the likeliest are counted.'
+      : total > listed && ` ${count(total - listed)} have other values than these.`;
     const caveat = !isExact && ' There are so many values that the counts are estimates.';
     const note = el(
       'p',
@@ -85,7 +87,8 @@ export async function frequentValues(query, { name, label, elements = [], isArra
     const limit = Math.min(most, ELEMENTS_MAX);
     const likely = [...elements.slice(0, limit), ...top.slice(0, limit).map(({ value }) => value)];
     const counting = [...new Set(likely)].map(async (value) => {
-      const [all] = await countLines(withSearch(query, term(name, value)), span, signal);
+      const filter = valueFilter({ name, label, stage: '', isIndexed: false, isArray, elements }, value, true);
+      const [all] = await countLines(withStage(query, filter), span, signal);
       return { value, lines: all?.lines ?? 0 };
     });
     top = await Promise.all(counting);

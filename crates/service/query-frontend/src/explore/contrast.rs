@@ -15,10 +15,10 @@ mod text;
 use std::{collections::BTreeSet, sync::atomic::Ordering};
 
 use skald_logql::{
-    LogExpr, MatchOp, Matcher, field_names,
+    FieldParser, LogExpr, MatchOp, Matcher, field_names,
     label_names::ERROR_NAME,
     syntax::{
-        ast::{Extraction, LabelFilter, SearchTerm, Stage},
+        ast::{Extraction, LabelFilter, NameOrMatcher, SearchTerm, Stage},
         quote,
     },
 };
@@ -40,8 +40,6 @@ use crate::{
     request::{RangeRequest, RequestContext, inspect},
 };
 use passes::{first_pass, second_pass};
-
-const LOGFMT: Stage = Stage::Logfmt { strict: false, keep_empty: false, extractions: Vec::new() };
 
 const SAMPLED: &str =
     "a sample of the lines chose the values to compare, so more may differ; the listed counts are exact";
@@ -217,6 +215,7 @@ fn filtered(mut log: LogExpr, filters: Vec<Stage>) -> Result<LogExpr, QueryError
 /// Judges the exact counts.
 fn report(query: &LogExpr, found: Candidates, text: &TextValues, limit: usize) -> Contrast {
     let mut result = Contrast { totals: found.totals, fields: found.fields.len(), ..Contrast::default() };
+    let is_misread = misreads(query, &found);
     let finding = |mut value: ValueLines| {
         if let Some(filter) = text.filters.get(&(value.field.clone(), value.value.clone())) {
             return Finding {
@@ -225,7 +224,7 @@ fn report(query: &LogExpr, found: Candidates, text: &TextValues, limit: usize) -
                 filter: filter.clone(),
             };
         }
-        let filter = filter_of(query, &value, found.parsers(&value.field));
+        let filter = filter_of(query, &value, found.parsers(&value.field), is_misread);
         let derived = Derived::of(&value.value);
         let kind = match derived {
             Some(Derived::Template(_)) => "template",
@@ -293,8 +292,8 @@ fn add_searched_fields(term: &SearchTerm, fields: &mut Vec<String>) {
     }
 }
 
-/// Returns the stages that select the lines of `query` with a value, whose field needs these `parsers`.
-fn filter_of(query: &LogExpr, found: &ValueLines, parsers: u32) -> String {
+/// Returns the stages that select the lines of `query` with a value, whose field these `parsers` find in lines.
+fn filter_of(query: &LogExpr, found: &ValueLines, parsers: u32, is_misread: bool) -> String {
     // A label has only the first element of an array.
     if parsers & ARRAY != 0 && !found.value.is_empty() {
         let value = found.value.replace('\\', r"\\").replace('"', "\\\"");
@@ -309,19 +308,30 @@ fn filter_of(query: &LogExpr, found: &ValueLines, parsers: u32) -> String {
         Some(derived) => derived.filter(label),
         None => format!("| {label}={}", quote(&found.value)),
     };
-    let stages = [Stage::Json(Vec::new()), LOGFMT, Stage::ALL_FIELDS].into_iter().zip(0..);
-    let mut needed: Vec<Stage> = stages.filter(|(_, bit)| parsers >> bit & 1 == 1).map(|(stage, _)| stage).collect();
-    if needed.contains(&Stage::ALL_FIELDS) {
-        needed = vec![Stage::ALL_FIELDS];
-    }
-    // An earlier parser has read another line.
-    let present = query.stages.rsplit(Stage::changes_line).next().unwrap_or_default();
-    needed.retain(|stage| !present.contains(stage));
     let (label, renaming) = skald_logql::nameable(&found.field);
     if let Some(binding @ Stage::Fields(_)) = &renaming {
         return format!("{binding} {}", test(&label));
     }
+    let mut stages = Vec::new();
+    // The counts come from the reader of `fields`, which replaces no label that another parser has set.
+    if parsers != 0 && is_misread && renaming.is_none() {
+        stages.push(Stage::Drop(vec![NameOrMatcher::Name(found.field.clone())]));
+    }
+    // A later stage may have changed the line, or removed the label.
+    let has_fields = query.stages.iter().rfind(|stage| !stage.is_filter()) == Some(&Stage::ALL_FIELDS);
+    if parsers != 0 && (is_misread || !has_fields) {
+        stages.push(Stage::ALL_FIELDS);
+    }
     // Users see this text, and the template has no backquote or escape.
-    let stages: String = needed.iter().chain(&renaming).map(|stage| format!("{stage} ").replace('"', "`")).collect();
+    let stages: String = stages.iter().chain(&renaming).map(|stage| format!("{stage} ").replace('"', "`")).collect();
     stages + &test(&label)
+}
+
+/// Returns whether `query` reads lines of other formats with `logfmt`, and so sets labels that were not counted. A message
+/// in JSON may mention `code=7`, for example.
+fn misreads(query: &LogExpr, found: &Candidates) -> bool {
+    let logfmt = 1 << FieldParser::stage_of(Some(FieldParser::Logfmt));
+    query.only_selects()
+        && query.stages.iter().any(|stage| matches!(stage, Stage::Logfmt { .. }))
+        && found.fields.values().any(|parsers| parsers & !logfmt != 0)
 }

@@ -14,10 +14,10 @@ use skald_logql::{
     syntax::ast::{RangeAggregation, Stage},
 };
 use skald_logql_engine::LogEntries;
-use skald_model::Direction;
+use skald_model::{DETECTED_LEVEL, Direction};
 use skald_wire::task::requested_range;
 
-use super::{MetadataHint, streams::list_labels};
+use super::{Detected, MetadataHint, detect_fields, streams::list_labels};
 use crate::{
     dispatch::split::DAY_NS,
     engine::Engine,
@@ -25,13 +25,14 @@ use crate::{
     inner_query::resolve_inner_queries,
     log_query::run_log_query,
     merge::Stats,
-    request::{RangeRequest, RequestContext, StreamsRequest, check},
+    request::{FieldsRequest, RangeRequest, RequestContext, StreamsRequest, check},
 };
 use conditions::{Condition, Field};
 use wording::Reason;
 
-/// Number of lines from which names and values are suggested.
+/// Number of the newest lines from which names and values are suggested, and of those that a survey of the range adds.
 const SAMPLE_LINES: u64 = 100;
+const SURVEYED_MAX: u64 = 1000;
 /// Limits on the parts of a query that are examined. Each takes a query or two.
 const SELECTORS_MAX: usize = 4;
 const CONDITIONS_MAX: usize = 8;
@@ -165,7 +166,12 @@ impl<'a> Inquiry<'a> {
             return self.of_missing(field).await;
         }
         let (text, name) = (condition.text.clone(), field.name.clone());
-        self.engine.dispatcher.work(move || Ok(Reason::no_value(&text, &name, &sample))).await
+        let mut values = Vec::new();
+        for name in [&*name].into_iter().chain((name == "level").then_some(DETECTED_LEVEL)) {
+            let surveyed = self.survey(&field.lines, &sample, Some(name)).await;
+            values.extend(surveyed.fields.into_values().flat_map(|found| found.values));
+        }
+        self.engine.dispatcher.work(move || Ok(Reason::no_value(&text, &name, &sample, values))).await
     }
 
     /// Returns a reason if no line has `field`.
@@ -181,8 +187,21 @@ impl<'a> Inquiry<'a> {
             }
         }
         let sample = self.lines(&field.lines, SAMPLE_LINES).await?;
+        let names = self.survey(&field.lines, &sample, None).await.fields.into_keys().collect();
         let name = field.name.clone();
-        self.engine.dispatcher.work(move || Ok(Reason::no_field(&name, &sample))).await
+        self.engine.dispatcher.work(move || Ok(Reason::no_field(&name, &sample, names))).await
+    }
+
+    /// Returns the fields of `log`, or the values of one, unless `sample` has all lines. The newest lines may all come from
+    /// one busy service.
+    async fn survey(self, log: &LogExpr, sample: &[LogEntries], name: Option<&str>) -> Detected {
+        if sample.iter().map(|entries| entries.len() as u64).sum::<u64>() < SAMPLE_LINES {
+            return Detected::default();
+        }
+        let (log, lines) = self.newest(log, 1);
+        let fields = FieldsRequest { lines, limit: SURVEYED_MAX, all: true };
+        // A limit may refuse the survey, and the reason is true without it.
+        detect_fields(self.engine, self.request, fields, &log, name.map(str::to_owned)).await.unwrap_or_default()
     }
 
     /// Returns the inquiry of the times that the windows of `range` cover.
@@ -207,18 +226,23 @@ impl<'a> Inquiry<'a> {
 
     /// Returns the newest lines of `log`.
     async fn lines(self, log: &LogExpr, limit: u64) -> Result<Vec<LogEntries>, QueryError> {
-        let Self { start_ns, end_ns, .. } = self;
-        if start_ns > end_ns {
+        if self.start_ns > self.end_ns {
             return Ok(Vec::new());
         }
+        let (log, range) = self.newest(log, limit);
+        if check::is_blocked(&Expr::Log(log.clone()), &range.query, &self.request.caller.tags, &self.request.limits) {
+            return Err(QueryError::bad_request("query blocked by policy (blocked_queries)"));
+        }
+        Ok(run_log_query(&self.engine.dispatcher, self.request, &range, &log).await?.0)
+    }
+
+    /// Returns `log` without its ranking or context, and the request for its newest lines.
+    fn newest(self, log: &LogExpr, limit: u64) -> (LogExpr, RangeRequest) {
+        let Self { start_ns, end_ns, .. } = self;
         let mut log = log.clone();
         log.stages.retain(|stage| !matches!(stage, Stage::Result(_)));
         let (query, direction) = (log.to_string(), Direction::Backward);
-        if check::is_blocked(&Expr::Log(log.clone()), &query, &self.request.caller.tags, &self.request.limits) {
-            return Err(QueryError::bad_request("query blocked by policy (blocked_queries)"));
-        }
-        let range = RangeRequest { query, start_ns, end_ns, step_ns: DAY_NS, interval_ns: 0, limit, direction };
-        Ok(run_log_query(&self.engine.dispatcher, self.request, &range, &log).await?.0)
+        (log, RangeRequest { query, start_ns, end_ns, step_ns: DAY_NS, interval_ns: 0, limit, direction })
     }
 
     /// Returns the values of the label `name` in the matching streams, or their label names if it is empty.

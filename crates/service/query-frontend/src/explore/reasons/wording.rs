@@ -105,8 +105,10 @@ impl Reason {
         Self::new("no_field", Some(name), message)
     }
 
-    pub(super) fn no_field(name: &str, sample: &[LogEntries]) -> Self {
-        let names = collect(sample, |name, _| (!name.starts_with("__")).then(|| name.to_owned()));
+    pub(super) fn no_field(name: &str, sample: &[LogEntries], surveyed: Vec<String>) -> Self {
+        let mut names = collect(sample, |name, _| Some(name.to_owned()));
+        names.extend(surveyed);
+        names.retain(|name| !name.starts_with("__"));
         let message = if names.contains(name) {
             format!("The field {name} is in the lines, but the stages of the query do not extract or keep it.")
         } else {
@@ -115,10 +117,11 @@ impl Reason {
         Self::new("no_field", Some(name), message)
     }
 
-    pub(super) fn no_value(condition: &str, name: &str, sample: &[LogEntries]) -> Self {
+    pub(super) fn no_value(condition: &str, name: &str, sample: &[LogEntries], surveyed: Vec<String>) -> Self {
         let is_named = |other: &str| selects(name, other) || (name == "level" && other == skald_model::DETECTED_LEVEL);
-        let values =
+        let mut values =
             collect(sample, |other, value| is_named(other).then(|| String::from_utf8_lossy(value).into_owned()));
+        values.extend(surveyed.iter().filter(|value| !value.is_empty()).map(|value| cut(value).to_owned()));
         let wanted = condition.strip_prefix(name).unwrap_or(condition);
         let others = suggest(&format!("Values of {name}"), wanted, values, quote);
         Self::new("no_value", Some(name), format!("No line has {}.{others}", excerpt(condition)))

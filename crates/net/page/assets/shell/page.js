@@ -1,0 +1,381 @@
+// The state of the page. It runs the query, and passes the result to the view that shows it.
+//
+// The editor belongs to the user. Clicks in a result add filters beside its text, and what is typed stays there until the
+// user runs it or opens another search.
+
+import { rules } from '../alerts/rules.js';
+import { ApiError, nanos } from '../api/api.js';
+import { POINTS_MAX, query, sent } from '../api/query.js';
+import { Chart } from '../charts/chart.js';
+import { Metric } from '../charts/metric.js';
+import { count } from '../charts/numbers.js';
+import { details } from '../lines/details.js';
+import { idOf } from '../lines/lines.js';
+import { List } from '../lines/list.js';
+import { reasons } from '../lines/reasons.js';
+import { Search } from '../lines/search.js';
+import { suggested } from '../lines/table.js';
+import { actionsOf } from '../query/actions.js';
+import { Editor } from '../query/editor.js';
+import { Filters } from '../query/filters.js';
+import { findsLines, groupedBy, isCount, isTotal, needsWholeRange } from '../query/logql.js';
+import { record } from '../query/recent.js';
+import { withFilters } from '../query/refine.js';
+import { columnsOf, read, write } from '../query/state.js';
+import { isPlain, isSearch, toLogQL } from '../query/words.js';
+import { now } from '../time/now.js';
+import { learnLimit } from '../time/range.js';
+import { resolve, stepFor } from '../time/time.js';
+import { Contrast } from '../views/contrast.js';
+import { warnOfRetention } from '../views/notices.js';
+import { patterns } from '../views/patterns.js';
+import { start } from '../views/start.js';
+import { usage } from '../views/usage.js';
+import { announce, el, show } from './dom.js';
+import { clearWarnings, notify, parts, refresh, reveal } from './frame.js';
+import { closePopups } from './popup.js';
+import { choose, settings } from './settings.js';
+import { askForTenant, isAboutTenant } from './tenants.js';
+import { drawTools } from './toolbar.js';
+
+/** @typedef {import('../query/state.js').State} State */
+/** @typedef {import('../time/time.js').Span} Span */
+
+/** Retry interval while the server is unavailable. */
+const AGAIN_MS = 3000;
+
+export class Page {
+  state = read(location.search);
+  /** The time range of the result. */
+  span = resolve(this.state);
+  running = new AbortController();
+  /** The query with its added filters. It is empty until `translated` settles. */
+  logql = '';
+  /** @type {Promise<unknown>} */
+  translated = Promise.resolve();
+  /** The execution and the cost of the query. */
+  explanation = '';
+  /** The search whose result is in view, from `searchKey`. */
+  shownKey = '';
+  refreshTimer = 0;
+  /** The columns to which *Table* returns after *Logs*. @type {string[]} */
+  lastColumns = [];
+  /** @type {import('../lines/live.js').Live | null} */
+  live = null;
+
+  constructor() {
+    this.takeLinkedTenant();
+    const actions = actionsOf(this);
+    this.actions = actions;
+    this.editor = new Editor({
+      span: () => resolve(this.state),
+      run: () => this.submit(),
+      changed: () => this.drawControls(),
+      leave: () => parts.lines.checkVisibility() && this.list.move(0),
+    });
+    this.editor.value = this.state.query;
+    this.filters = new Filters(this);
+    /** @type {List} */
+    this.list = new List(
+      parts.lines,
+      parts.heads,
+      (line) => details(line, actions, () => this.linkTo(line)),
+      () => this.search.more(),
+      actions.toggleColumn,
+    );
+    const compared = (/** @type {Span} */ part) =>
+      this.narrow(part, `${Math.floor(this.span.from)}-${Math.ceil(this.span.to)}`);
+    /** @type {Search} */
+    this.search = new Search(this.list, new Chart(parts.chart, compared), actions);
+    this.contrast = new Contrast(parts.contrast, actions, (baseline) => {
+      this.remember({ baseline });
+      this.list.plan();
+    });
+    this.metric = new Metric(
+      parts.metric,
+      (view) => this.remember({ view }),
+      (part) => this.narrow(part),
+    );
+    addEventListener('popstate', () => {
+      const state = read(location.search);
+      closePopups();
+      if (state.query !== this.state.query) this.replaceText(state.query);
+      this.state = state;
+      this.run();
+    });
+  }
+
+  /** The link of an alert names its tenant. It then leaves the address, where it would undo a later choice. */
+  takeLinkedTenant() {
+    const tenant = new URLSearchParams(location.search).get('tenant');
+    if (!tenant || !/^[!-~]+$/.test(tenant)) return;
+    choose('tenant', tenant);
+    history.replaceState(history.state, '', write(this.state));
+  }
+
+  /** Whether the editor has text that has not run yet. */
+  get isEdited() {
+    return this.editor.value.trim() !== this.state.query.trim();
+  }
+
+  /** The added filters that apply to the text in the editor. More words keep them, and another search does not. */
+  get keptStages() {
+    return `${this.editor.value.trim()} `.startsWith(`${this.state.query.trim()} `) ? this.state.stages : '';
+  }
+
+  searchKey() {
+    const { query, stages, from, to, order, view } = this.state;
+    return JSON.stringify([settings.tenant, query, stages, from, to, order, view]);
+  }
+
+  /** Runs the text in the editor, or the `query` that a control has made of it. @param {Partial<State>} [change] */
+  submit(change = {}) {
+    const { query = this.editor.value, stages = this.keptStages } = change;
+    this.editor.value = query;
+    this.go({ view: this.state.view === 'rules' ? 'lines' : this.state.view, ...change, query, stages });
+  }
+
+  /** Puts another search into the editor. Text that has not run goes to the history. @param {string} text */
+  replaceText(text) {
+    const typed = this.editor.value;
+    if (this.isEdited && typed.trim() && typed !== text) record({ query: typed, stages: '', columns: '', split: '' });
+    this.editor.value = text;
+    this.lastColumns = [];
+  }
+
+  /**
+   * Changes the state, adds a history entry and runs the query. A new query comes without the filters of the old one.
+   *
+   * @param {Partial<State>} change
+   * @param {object} [options]
+   * @param {import('../time/time.js').Range | null} [options.wider] the time range before it was narrowed in the chart
+   * @param {Span} [options.span] the times that the range stands for
+   */
+  go(change, { wider = change.from ? null : (history.state?.wider ?? null), span } = {}) {
+    if (change.query !== undefined) this.replaceText(change.query);
+    const stages = change.query === undefined ? this.state.stages : '';
+    this.state = { ...this.state, live: false, baseline: '', line: '', stages, ...change };
+    if (!isSearch(this.state.query)) this.state.stages = '';
+    const address = write(this.state);
+    if (address !== location.pathname + location.search) history.pushState({ wider }, '', address);
+    this.run({ span });
+  }
+
+  /** Like `go`, for the very times of the result, so that a click finds the lines that were counted. @param {Partial<State>} change */
+  refine(change) {
+    const live = change.live ?? this.state.live;
+    this.go({ ...change, live }, { span: live ? undefined : this.shownSpan() });
+  }
+
+  /** Changes a part of the state that needs no new query. @param {Partial<State>} change */
+  remember(change) {
+    this.state = { ...this.state, ...change };
+    history.replaceState(history.state, '', write(this.state));
+    drawTools(this);
+  }
+
+  /** @param {Span} part @param {string} [baseline] */
+  narrow({ from, to }, baseline = '') {
+    const wider = history.state?.wider ?? { from: this.state.from, to: this.state.to };
+    this.go({ from: String(from), to: String(to), baseline }, { wider });
+  }
+
+  /** @param {string[]} names */
+  setColumns(names) {
+    if (this.state.view === 'patterns') return this.refine({ columns: names.join(','), view: 'lines' });
+    this.remember({ columns: names.join(',') });
+    this.list.setColumns(names);
+    record(this.state);
+  }
+
+  showLogs() {
+    if (this.state.columns) this.lastColumns = columnsOf(this.state);
+    this.setColumns([]);
+  }
+
+  showTable() {
+    const known = this.state.columns ? columnsOf(this.state) : this.lastColumns;
+    this.setColumns(known.length ? known : suggested(this.list.lines));
+  }
+
+  /** Returns the times of the lines in view. In live mode they go on growing. */
+  shownSpan() {
+    return this.live?.span() ?? this.span;
+  }
+
+  /** Returns the query as the server gets it. */
+  sent() {
+    return sent(this.logql, this.span).text;
+  }
+
+  /** Returns a link to the result, with fixed times. @param {Partial<State>} [change] */
+  link(change) {
+    const { from, to } = this.shownSpan();
+    const times = { from: String(Math.floor(from)), to: String(Math.ceil(to)) };
+    // Live mode has the newest line first, whatever the order is.
+    const order = this.state.live ? '' : this.state.order;
+    return location.origin + write({ ...this.state, live: false, refresh: '', order, ...times, ...change });
+  }
+
+  /** @param {import('../lines/lines.js').Line} line */
+  linkTo(line) {
+    // A range that ends just after the line has it among the first, unless the query then finds other lines.
+    const end = needsWholeRange(this.logql) ? {} : { to: String(line.ms + 1) };
+    return this.link({ ...end, order: '', baseline: '', line: idOf(line) });
+  }
+
+  drawControls() {
+    this.filters.draw();
+    drawTools(this);
+  }
+
+  /** @param {{ isRefresh?: boolean, span?: Span }} [options] a timer's refresh must leave the scroll position alone */
+  async run({ isRefresh = false, span } = {}) {
+    this.running.abort();
+    this.running = new AbortController();
+    const { signal } = this.running;
+    clearTimeout(this.refreshTimer);
+    const text = this.state.query.trim();
+    if ((isPlain(text) || this.state.stages) && this.state.view === 'usage') this.remember({ view: 'lines' });
+    // After a past range, the list would have a gap that its links and downloads do not have.
+    if (this.state.live && now() - resolve(this.state).to >= 1000) this.remember({ from: 'now-1h', to: 'now' });
+    Object.assign(this, { span: span ?? resolve(this.state), logql: '', live: null });
+    const ahead = now() - Date.now();
+    this.editor.clear();
+    this.drawControls();
+    notify();
+    clearWarnings();
+    document.title = text ? `${text} · Skald` : 'Skald';
+    // Keep the old result until the new one arrives, to avoid flicker.
+    parts.progress.hidden = false;
+    const shown = () => {
+      if (!signal.aborted) parts.progress.hidden = true;
+    };
+    const found = () => {
+      shown();
+      this.shownKey = this.searchKey();
+      if (isRefresh) return;
+      record(this.state);
+      scrollTo(0, 0);
+    };
+    warnOfRetention(signal);
+    try {
+      await this.present(text, signal, shown, found);
+      learnLimit();
+    } catch (error) {
+      if (!signal.aborted) this.fail(/** @type {Error} */ (error), signal);
+    }
+    shown();
+    if (signal.aborted) return;
+    // The response showed that the local clock is wrong, so the requested time range was wrong too.
+    if (Math.abs(now() - Date.now() - ahead) > 1000) this.run();
+    else this.planRefresh();
+  }
+
+  /** @param {string} text @param {AbortSignal} signal @param {() => void} shown @param {() => void} found called when a result is in view */
+  async present(text, signal, shown, found) {
+    const { state, span, list } = this;
+    const go = (/** @type {Partial<State>} */ change) => this.go(change);
+    const again = () => this.run();
+    this.contrast.hide();
+    parts.became.hidden ||= this.shownKey !== this.searchKey();
+    if (state.view === 'rules') return rules(parts.rules, again, signal);
+    if (state.view === 'usage') return usage(parts.usage, state, span, go, signal);
+    if (!text)
+      return start(parts.start, span, { range: state, run: (query) => go({ query }), go, again, shown }, signal);
+    const translating = this.translate(text, signal);
+    this.translated = translating.catch(() => {});
+    const logql = await translating;
+    list.setColumns(columnsOf(state));
+    if (!findsLines(logql)) return this.calculate(logql, signal).then(found);
+    if (state.live) {
+      const { Live } = await import('../lines/live.js');
+      signal.throwIfAborted();
+      this.live = new Live(list, span);
+      return this.live.start(logql, signal, found);
+    }
+    show(parts.patterns, el('p', { class: 'quiet' }, 'Looking for patterns …'));
+    this.explanation = await this.search.start(logql, state, span, signal, () => {
+      found();
+      this.contrast.set(this.sent(), span, list.lines.length ? state.baseline : '', signal);
+    });
+    if (!list.lines.length && text.startsWith('|')) this.hint(0, signal);
+    if (state.view === 'patterns') await patterns(parts.patterns, logql, span, this.actions, signal);
+  }
+
+  /** Returns the LogQL of the text with its added filters, and shows it if it differs. @param {string} text @param {AbortSignal} signal */
+  async translate(text, signal) {
+    const { query: typed, warnings } = isPlain(text)
+      ? await toLogQL(text, this.span, signal)
+      : { query: text, warnings: [] };
+    signal.throwIfAborted();
+    const logql = findsLines(typed) ? withFilters(typed, this.state.stages) : typed;
+    const edit = el('button', { onclick: () => this.go({ query: logql }) }, 'Edit as LogQL');
+    show(parts.became, el('code', null, logql), edit);
+    parts.became.hidden = logql === text;
+    notify(...warnings);
+    this.logql = logql;
+    return logql;
+  }
+
+  /** @param {string} text @param {AbortSignal} signal */
+  async calculate(text, signal) {
+    const { span, state, metric } = this;
+    const begun = performance.now();
+    const step = stepFor(span, POINTS_MAX);
+    // Align steps to the end of the range. A last point that covers less time would look like a drop.
+    const from = span.to - Math.max(1, Math.floor((span.to - span.from) / step)) * step;
+    const steps = { start: nanos(from + step), end: nanos(span.to), step: step / 1000 };
+    const parameters = { ...(isTotal(text) ? { time: steps.end } : steps), explain: true };
+    const { result, took, explanation } = await query(text, span, parameters, signal);
+    this.explanation = explanation;
+    reveal('metric');
+    const view = state.view === 'bars' || state.view === 'table' ? state.view : 'lines';
+    if (isTotal(text)) metric.setTotals(result);
+    else metric.set(result, { from, to: span.to }, step, view, isCount(text));
+    const isAbsent = (/** @type {string} */ name) => result.every((series) => !series.metric[name]);
+    const isOdd = !result.length || groupedBy(text).some(isAbsent);
+    show(parts.why, isOdd && reasons(text, span, performance.now() - begun, signal));
+    parts.summary.textContent = `${count(result.length)} series · ${took}`;
+    announce(parts.summary.textContent);
+  }
+
+  /** Runs the query again after the chosen time, unless that would take away what the user is reading or typing. */
+  planRefresh() {
+    clearTimeout(this.refreshTimer);
+    if (!this.state.refresh || refresh.hidden || parts.found.hidden) return;
+    this.refreshTimer = setTimeout(() => {
+      const isReading = parts.lines.checkVisibility() && this.list.open.size > 0;
+      const isBusy = isReading || scrollY > 0 || this.isEdited || document.querySelector(':popover-open, dialog');
+      if (isBusy || document.hidden) this.planRefresh();
+      else this.run({ isRefresh: true });
+    }, 1000 * Number(this.state.refresh));
+  }
+
+  /** @param {Error} error @param {AbortSignal} signal */
+  fail(error, signal) {
+    // The result of another search would pass for that of this one.
+    if (this.shownKey !== this.searchKey()) reveal('nothing');
+    const status = error instanceof ApiError ? error.status : -1;
+    if (isAboutTenant(error)) {
+      askForTenant(() => this.run(), signal);
+    } else if (status === 0 || status === 503) {
+      notify(el('b', null, error.message), ' Trying again every few seconds.');
+      setTimeout(() => !signal.aborted && this.run(), AGAIN_MS);
+    } else if (status === 400 && error instanceof ApiError) {
+      const place = this.logql === this.editor.value.trim() ? error.place : null;
+      const offset = place === null ? null : place + this.editor.value.search(/\S/);
+      this.editor.complain(error.reason, offset);
+      if (offset !== null) this.hint(offset, signal);
+    } else {
+      notify(el('b', null, error.message), ' ', el('button', { onclick: () => this.run() }, 'Try again'));
+    }
+  }
+
+  /** Offers what the text may have meant. @param {number} offset that of the mistake @param {AbortSignal} signal */
+  async hint(offset, signal) {
+    const { hintFor } = await import('../query/hints.js');
+    const hint = !signal.aborted && !this.isEdited && hintFor(this.editor.value, offset);
+    if (hint) this.editor.advise(hint.text, hint.query, () => this.submit({ query: hint.query }));
+  }
+}
