@@ -11,9 +11,17 @@ impl Browser {
     /// # Errors
     /// If the browser rejects the input.
     pub async fn search(&self, text: &str) -> Result<()> {
-        self.run("const query = document.getElementById('query'); query.focus(); query.select();").await?;
-        self.devtools("Input.insertText", json!({"text": text})).await?;
+        self.type_query(text).await?;
         self.press(Key::Enter).await
+    }
+
+    /// Replaces the query with `text`, without running it.
+    ///
+    /// # Errors
+    /// If the browser rejects the input.
+    pub async fn type_query(&self, text: &str) -> Result<()> {
+        self.run("const query = document.getElementById('query'); query.focus(); query.select();").await?;
+        self.devtools("Input.insertText", json!({"text": text})).await.map(drop)
     }
 
     /// Opens the menu of the toolbar, and clicks an item.
@@ -31,6 +39,16 @@ impl Browser {
     /// On timeout.
     pub async fn has_query(&self, text: &str) -> Result<()> {
         self.until(&format!("document.getElementById('query').value === {}", json!(text))).await.map(drop)
+    }
+
+    /// Waits until the texts of the elements that match `css` are `expect`.
+    ///
+    /// # Errors
+    /// On timeout.
+    pub async fn lists<T: AsRef<str>>(&self, css: &str, expect: &[T]) -> Result<()> {
+        let expect = json!(expect.iter().map(AsRef::as_ref).collect::<Vec<_>>());
+        let texts = format!("[...document.querySelectorAll({})].map((e) => e.textContent)", json!(css));
+        self.until(&format!("JSON.stringify({texts}) === JSON.stringify({expect})")).await.map(drop)
     }
 
     /// Makes the page put the text of a download into `window.downloaded`, and copied text into `window.copied`.

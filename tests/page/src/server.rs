@@ -86,7 +86,15 @@ impl Skald {
     /// # Errors
     /// If the push is not acknowledged.
     pub async fn push_values(&self, app: &str, values: &[Value]) -> Result<()> {
-        let body = json!({"streams": [{"stream": {"app": app}, "values": values}]});
+        self.push_streams(&[json!({"stream": {"app": app}, "values": values})]).await
+    }
+
+    /// Pushes the `streams` of a push in JSON.
+    ///
+    /// # Errors
+    /// If the push is not acknowledged.
+    pub async fn push_streams(&self, streams: &[Value]) -> Result<()> {
+        let body = json!({"streams": streams});
         let client = Client::new(vec![self.url()], vec![self.url()], "ignored")?;
         let (status, text) = client.push_body(body.to_string().into_bytes(), "application/json").await?;
         ensure!(status == 204, "{status} {text}");

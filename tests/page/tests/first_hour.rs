@@ -34,7 +34,7 @@ async fn from_a_folder_to_a_delivered_alert() -> Result<()> {
     browser.click(".details [aria-label='Top values of version']", "").await?;
     browser.shows("dialog", "2.4.1\t300\t\n100.0%").await?;
     browser.click("dialog button", "Filter for").await?;
-    browser.shows("#became", "payment failed version:=2.4.1").await?;
+    browser.shows(".chip.added", r#"version="2.4.1""#).await?;
 
     browser.click("#save", "").await?;
     save_as(&browser, NAME).await?;
@@ -42,7 +42,7 @@ async fn from_a_folder_to_a_delivered_alert() -> Result<()> {
     browser.click("#home", "").await?;
     browser.shows("#saved", "300").await?;
     browser.click("#saved button", NAME).await?;
-    browser.has_query("payment failed version:=2.4.1").await?;
+    browser.has_query(r#"{service_name=~".+"} | search "payment failed" | fields | version="2.4.1""#).await?;
 
     browser.click("#alert", "").await?;
     browser.shows("#preview", "would have fired 1 time").await?;

@@ -78,6 +78,7 @@ async fn a_small_window_and_a_keyboard_are_enough() -> Result<()> {
     browser.write("{app=\"a\"}").await?;
     browser.press(Key::Enter).await?;
     browser.shows("#summary", "2 lines").await?;
+    browser.press(Key::Escape).await?;
     browser.until("document.activeElement.classList.contains('line')").await?;
     browser.write("j").await?;
     browser.press(Key::Enter).await?;

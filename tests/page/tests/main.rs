@@ -1,6 +1,8 @@
 //! End-to-end tests of the web UI, each with a browser and its own server, and of Grafana's requests.
 
 mod causes;
+mod clicking;
+mod context;
 mod counting;
 mod exploring;
 mod files;
@@ -17,4 +19,5 @@ mod rules;
 mod searching;
 mod tables;
 mod trouble;
+mod typing;
 mod users;

@@ -33,7 +33,7 @@ async fn lines_are_counted_by_a_field_and_shown_as_curves_bars_and_a_table() -> 
     browser.shows("#metric tbody tr", "status=\"200\"").await?;
     ensure!(browser.value("location.search.includes('view=table')").await? == true, "the address does not say so");
     browser.click_in_menu("#cost", "Cost").await?;
-    browser.shows(".account", "rows offered").await?;
+    browser.shows(".explanation", "rows offered").await?;
     browser.press(Key::Escape).await?;
 
     browser.click("#metric .choice button", "Lines").await?;

@@ -46,18 +46,17 @@ async fn words_and_fields_search_whole_records_and_stay_in_the_editor() -> Resul
         browser.shows("#became", "| search ").await?;
         browser.has_query(text).await?;
     }
-    // Enter has moved on to the lines. The text is still there for one more word, or for a click.
-    browser.until("document.activeElement.classList.contains('line')").await?;
-    browser.write("/ payment").await?;
+    // The text is still there for one more word.
+    browser.write(" payment").await?;
     browser.press(Key::Enter).await?;
     browser.shows("#summary", "1 line ").await?;
     browser.search("failed OR paid").await?;
     browser.click("#lines .line", "order paid").await?;
     browser.click("button[aria-label='Filter out status 200']", "Filter out").await?;
     browser.shows("#summary", "2 lines").await?;
-    browser.has_query("(failed OR paid) -status:=200").await?;
+    browser.has_query("failed OR paid").await?;
     browser.click("#became button", "Edit as LogQL").await?;
-    browser.has_query(r#"{service_name=~".+"} | search "(failed OR paid) -status:=200""#).await?;
+    browser.has_query(r#"{service_name=~".+"} | search "failed OR paid" | fields | status!="200""#).await?;
     browser.has_no_problems().await
 }
 

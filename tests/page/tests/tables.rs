@@ -78,7 +78,8 @@ async fn a_drag_over_the_chart_shows_what_is_different() -> Result<()> {
     browser.shows("#contrast p", "in the rest of the chart").await?;
     browser.shows("#wider", "Back to Last 1 hour").await?;
     browser.click("#contrast button[aria-label='Filter for version 2.4.1']", "Filter for").await?;
-    browser.has_query("request version:=2.4.1").await?;
+    browser.shows(".chip.added", r#"version="2.4.1""#).await?;
+    browser.has_query("request").await?;
     ensure!(browser.value("document.getElementById('contrast').hidden").await? == true);
     browser.has_no_problems().await
 }
@@ -121,6 +122,6 @@ async fn fields_keep_their_names_in_any_script() -> Result<()> {
     browser.click(".details [aria-label='Top values of 지역']", "").await?;
     browser.shows("dialog", "서울\t40\t\n100.0%").await?;
     browser.click("dialog button", "Filter for").await?;
-    browser.has_query(r#"결과:성공 지역:="서울""#).await?;
+    browser.shows(".chip.added", r#"지역="서울""#).await?;
     browser.has_no_problems().await
 }
