@@ -5,7 +5,7 @@
 //!
 //! - `tokens`: words, spaces and signs; words with digits are likely to be values, and `dates` always are.
 //! - `template`: lines that differ only in values form one template; `align` aligns templates of different lengths.
-//! - `cluster`: merges similar templates.
+//! - `cluster`: merges similar templates, unless their `wording` shows that they are different messages.
 //! - `choose`: runs each template as a filter on all lines and keeps the most specific patterns.
 //!
 //! For unbounded input, [`Examples`] samples the [`Skeletons`] of stored lines, or lines that have none. Patterns are built
@@ -27,6 +27,7 @@ mod template;
 #[cfg(test)]
 mod tests;
 mod tokens;
+mod wording;
 
 use std::collections::BTreeMap;
 
@@ -102,6 +103,6 @@ impl Pattern {
 /// The first error of `check_cancelled`, at once.
 pub fn find<E>(lines: &[Line<'_>], mut check_cancelled: impl FnMut() -> Result<(), E>) -> Result<Vec<Pattern>, E> {
     let check_cancelled = &mut check_cancelled;
-    let templates = cluster::cluster(template::shapes(lines, check_cancelled)?, check_cancelled)?;
+    let templates = cluster::cluster(lines, &template::shapes(lines, check_cancelled)?, check_cancelled)?;
     choose::choose(lines, templates, check_cancelled)
 }

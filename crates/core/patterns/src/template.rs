@@ -97,10 +97,14 @@ impl<'a> Template<'a> {
         Ok(Self { tokens: common, group, weight: weight_of(lines, &own), lines: own })
     }
 
+    /// Returns the number of lines that were seen with this template.
+    pub(crate) fn count(&self, lines: &[Line<'_>]) -> u64 {
+        self.lines.iter().map(|&index| u64::from(lines[index as usize].count)).sum()
+    }
+
     /// Returns the pattern that matches the template's own among all `lines`.
     pub(crate) fn pattern(&self, lines: &[Line<'_>]) -> String {
-        let count: u64 = self.lines.iter().map(|&index| u64::from(lines[index as usize].count)).sum();
-        let knows_values = count >= CONSTANT_LINES_MIN;
+        let knows_values = self.count(lines) >= CONSTANT_LINES_MIN;
         let sign = |at: usize| self.tokens.get(at).map_or(b"".as_slice(), |token| token.text);
         let mut gaps = Vec::new();
         for (at, token) in self.tokens.iter().enumerate() {

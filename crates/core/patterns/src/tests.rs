@@ -129,6 +129,30 @@ fn typical_lines_give_readable_patterns() {
 }
 
 #[test]
+fn a_new_message_is_not_merged_into_an_older_one() {
+    const HEADER: &str = "ERROR [main] com.shop.Payments - the payment service says:";
+    // The old message, the new one, and its number of lines.
+    let table = [
+        ("card declined for order <_>", "database unreachable for order <_>", 90),
+        ("card declined for order <_>", "database unreachable for order <_>", 1),
+        ("card declined for order <_>", "card expired for order <_>", 90),
+        ("card declined for order <_>", "the database is unreachable for order <_>", 90),
+        ("card of NAME accepted for order <_>", "card of NAME rejected for order <_>", 90),
+        ("주문 <_> 카드 거절", "주문 <_> 데이터베이스 오류", 90),
+    ];
+    for (old, new, count) in table {
+        let line = |message: &str, i: usize| {
+            let message = message.replace("<_>", &i.to_string()).replace("NAME", NAMES[i % NAMES.len()]);
+            format!("{HEADER} {message}").into_bytes()
+        };
+        let lines: Vec<_> = (0..600).map(|i| line(old, i)).chain((0..count).map(|i| line(new, i))).collect();
+        let patterns = Vec::from_iter(find_in(&lines).into_iter().map(|it| (it.text, it.lines.len())));
+        let pattern = |message: &str| format!("{HEADER} {}", message.replace("NAME", "<_>"));
+        assert_eq!(patterns, [(pattern(old), 600), (pattern(new), count)]);
+    }
+}
+
+#[test]
 fn words_that_are_always_different_are_values() {
     let letters = |mut i: u64| {
         std::iter::repeat_with(move || {
