@@ -36,7 +36,7 @@ async fn days_begin_at_local_midnight_and_add_up() -> Result<()> {
         browser.shows("#levels", "unknown 768").await?;
         browser.shows("#lines time", "2025-").await?;
         let script = format!(
-            "const counts = await import(document.querySelector('script[type=module]').src.replace('main', 'counts'));
+            "const counts = await import(document.querySelector('script[type=module]').src.replace('main', 'api/counts'));
             const span = {{ from: {start_ms}, to: {end_ms} }};
             const bars = await counts.countTrend('{{app=`clock`}}', span, 10, new AbortController().signal);
             return bars.map(({{ from, total }}) => [new Date(from).toTimeString().slice(0, 5), total]);"

@@ -68,9 +68,9 @@ async fn patterns_fields_downloads_and_usage_cover_all_lines() -> Result<()> {
     browser.until("window.downloaded?.trim().split('\\n').length === 602").await?;
 
     browser.click("#views button", "Patterns").await?;
-    browser.shows("#patterns tr:first-child mark", "+200%").await?;
-    browser.shows("#patterns tr:last-child mark", "new").await?;
-    browser.click("#patterns tr:last-child button", "Exclude").await?;
+    browser.shows("#patterns tr:last-child mark", "+200%").await?;
+    browser.shows("#patterns tr:first-child mark", "new").await?;
+    browser.click("#patterns tr:first-child button", "Exclude").await?;
     browser.shows("#summary", "600 lines").await?;
     browser.click("#patterns tr:first-child button", "Include").await?;
     browser.shows("#lines .text", "served").await?;

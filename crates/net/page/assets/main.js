@@ -6,8 +6,9 @@
 
 import { rules } from './alerts/rules.js';
 import { saveForm } from './alerts/saved.js';
-import { ApiError, nanos } from './api/api.js';
-import { POINTS_MAX, query, sent } from './api/query.js';
+import { ApiError } from './api/api.js';
+import { sent } from './api/query.js';
+import { measure } from './api/series.js';
 import { Chart } from './charts/chart.js';
 import { Metric } from './charts/metric.js';
 import { count } from './charts/numbers.js';
@@ -22,26 +23,24 @@ import { Search } from './lines/search.js';
 import { columnChooser, suggested } from './lines/table.js';
 import { Editor } from './query/editor.js';
 import { Filters } from './query/filters.js';
-import { findsLines, groupedBy, isCount, isTotal, withStage, withStageOnce } from './query/logql.js';
+import { findsLines, groupedBy, withStage, withStageOnce } from './query/logql.js';
 import { recent, record } from './query/recent.js';
 import { filterFor, filterOut } from './query/refine.js';
 import { columnsOf, REFRESH_SECONDS, read, write } from './query/state.js';
 import { isPlain, toLogQL } from './query/words.js';
 import { announce, copy, el, show } from './shell/dom.js';
-import { buttons, clearWarnings, notify, parts, refresh, reveal, toggleFields } from './shell/frame.js';
+import { buttons, clearWarnings, notify, parts, refresh, reveal, toggleFields, warn } from './shell/frame.js';
 import { more } from './shell/more.js';
 import { chooser, menu, popup } from './shell/popup.js';
 import { choose, settings } from './shell/settings.js';
 import { askForTenant, isAboutTenant } from './shell/tenants.js';
 import { now } from './time/now.js';
 import { learnLimit, rangePanel } from './time/range.js';
-import { describe, duration, resolve, stepFor } from './time/time.js';
+import { describe, duration, faultOf, fixed, resolve } from './time/time.js';
 import { Contrast } from './views/contrast.js';
 import { warnOfRetention } from './views/notices.js';
-import { patterns } from './views/patterns.js';
 import { start } from './views/start.js';
 import { topValues } from './views/top.js';
-import { usage } from './views/usage.js';
 
 /** @typedef {import('./query/state.js').State} State */
 /** @typedef {import('./time/time.js').Span} Span */
@@ -120,9 +119,9 @@ const list = new List(
   () => search.more(),
   actions.toggleColumn,
 );
-const narrow = (/** @type {Span} */ { from, to }, baseline = '') => {
+const narrow = (/** @type {Span} */ part, baseline = '') => {
   const wider = history.state?.wider ?? { from: state.from, to: state.to };
-  go({ from: String(from), to: String(to), baseline }, wider);
+  go({ ...fixed(part), baseline }, wider);
 };
 const chart = new Chart(parts.chart, (part) => narrow(part, `${Math.floor(span.from)}-${Math.ceil(span.to)}`));
 const search = new Search(list, chart, actions);
@@ -165,8 +164,7 @@ function setColumns(names) {
 
 /** Returns a link to the result, with fixed times. @param {Partial<State>} [change] */
 function link(change) {
-  const times = { from: String(Math.floor(span.from)), to: String(Math.ceil(span.to)) };
-  return location.origin + write({ ...state, live: false, refresh: '', ...times, ...change });
+  return location.origin + write({ ...state, live: false, refresh: '', ...fixed(span), ...change });
 }
 
 /** @param {boolean} [isRefresh] whether a timer runs it, which must leave the focus and the scroll position alone */
@@ -184,6 +182,7 @@ async function run(isRefresh = false) {
   drawTools();
   notify();
   clearWarnings();
+  if (faultOf(state)) warn(`${faultOf(state)}, so this is the last hour`);
   document.title = text ? `${text} · Skald` : 'Skald';
   // Keep the old result until the new one arrives, to avoid flicker.
   parts.progress.hidden = false;
@@ -219,7 +218,7 @@ async function present(text, signal, shown, found) {
   contrast.hide();
   parts.became.hidden ||= !isPlain(text) || state.view === 'rules';
   if (state.view === 'rules') return rules(parts.rules, () => run(), signal);
-  if (state.view === 'usage') return usage(parts.usage, state, span, go, signal);
+  if (state.view === 'usage') return (await import('./views/usage.js')).usage(parts.usage, state, span, go, signal);
   if (!text) return start(parts.start, span, { range: state, run: ask, go, again: run, shown }, signal);
   logql = isPlain(text) ? await translate(text, signal) : text;
   list.setColumns(columnsOf(state));
@@ -230,7 +229,8 @@ async function present(text, signal, shown, found) {
     found();
     contrast.set(sent(logql, span).text, span, list.lines.length ? state.baseline : '', signal);
   });
-  if (state.view === 'patterns') await patterns(parts.patterns, logql, span, actions, signal);
+  if (state.view === 'patterns')
+    await (await import('./views/patterns.js')).patterns(parts.patterns, logql, span, actions, signal);
 }
 
 /** Returns the LogQL of plain words, and shows it below them. @param {string} words @param {AbortSignal} signal */
@@ -249,17 +249,11 @@ async function translate(words, signal) {
 /** @param {string} text @param {AbortSignal} signal */
 async function calculate(text, signal) {
   const begun = performance.now();
-  const step = stepFor(span, POINTS_MAX);
-  // Align steps to the end of the range. A last point that covers less time would look like a drop.
-  const from = span.to - Math.max(1, Math.floor((span.to - span.from) / step)) * step;
-  const steps = { start: nanos(from + step), end: nanos(span.to), step: step / 1000 };
-  const parameters = { ...(isTotal(text) ? { time: steps.end } : steps), explain: true };
-  const { result, took, account: explanation } = await query(text, span, parameters, signal);
+  const { result, measured, took, account: explanation } = await measure(text, span, signal);
   account = explanation;
   reveal('metric');
   const view = state.view === 'bars' || state.view === 'table' ? state.view : 'lines';
-  if (isTotal(text)) metric.setTotals(result);
-  else metric.set(result, { from, to: span.to }, step, view, isCount(text));
+  metric.set(measured, view);
   const isAbsent = (/** @type {string} */ name) => result.every((series) => !series.metric[name]);
   const isOdd = !result.length || groupedBy(text).some(isAbsent);
   show(parts.why, isOdd && reasons(text, span, performance.now() - begun, signal));

@@ -15,6 +15,9 @@ use crate::{
     files::{ALL, HOME},
 };
 
+/// The script that the page loads by itself, and the modules that are loaded on their first use.
+const NOT_PRELOADED: &[&str] = &["theme.js", "alerts/alert.js", "views/patterns.js", "views/usage.js"];
+
 /// Browser caching policy of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CachePolicy {
@@ -102,8 +105,7 @@ impl Files {
 /// Fills in the page's base URL and version, and adds a preload link for each module of the first view. The browser then loads them in
 /// parallel instead of discovering imports one by one.
 fn home(text: &str, root: &str, version: &str) -> String {
-    let modules =
-        ALL.iter().filter(|(name, _)| name.ends_with(".js") && !["theme.js", "alerts/alert.js"].contains(name));
+    let modules = ALL.iter().filter(|(name, _)| name.ends_with(".js") && !NOT_PRELOADED.contains(name));
     let preloads: String =
         modules.map(|(name, _)| format!("<link rel=\"modulepreload\" href=\"assets/{version}/{name}\">\n")).collect();
     text.replace("{root}", root).replace("{version}", version).replace("<!-- modules -->\n", &preloads)

@@ -144,6 +144,11 @@ export function nanos(ms) {
   return `${Math.trunc(ms)}000000`;
 }
 
+/** Returns the last nanosecond before `ms`. A window that ends there excludes `ms`, as a search does. @param {number} ms */
+export function justBefore(ms) {
+  return `${Math.trunc(ms) - 1}999999`;
+}
+
 /** @param {import('../time/time.js').Span} span */
 export function within({ from, to }) {
   return { start: nanos(from), end: nanos(to) };

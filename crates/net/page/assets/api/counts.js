@@ -1,5 +1,6 @@
 // Line counts for the chart, by level or by the values of a field, and for the lists of values.
 
+import { coloursOf } from '../charts/colours.js';
 import { LEVELS, levelOf } from '../lines/levels.js';
 import { needsWholeRange, quote, selectsOnlyLevels, tokens, withStage } from '../query/logql.js';
 import { duration, roundTimes, stepFor } from '../time/time.js';
@@ -26,7 +27,11 @@ import { Slices } from './slices.js';
  * @property {number} grain the step of the queries. The server aligns steps to UTC, so a bar in another zone is a sum of several.
  * @property {string} offset that of the queries: `AS_SEARCH`, or none
  */
-/** @typedef {Grid & { total: number, parts: Part[], gap?: Span }} Counts the last part is at the bottom; `gap` is not counted */
+/**
+ * The last part is at the bottom, and `gap` is not counted. `about` precedes numbers that may differ from the lines of a search.
+ *
+ * @typedef {Grid & { total: number, parts: Part[], gap?: Span, about: string }} Counts
+ */
 /** @typedef {{ query: string, by: string, keyOf: (labels: Record<string, string>) => string }} Grouping `keyOf` assigns a series to a part */
 /** @typedef {{ span: Span, width: number, progress: import('../lines/progress.js').Progress }} Scope `width` is that of the chart */
 
@@ -41,6 +46,9 @@ const AS_SEARCH = '1ns';
 
 /** Number of lines up to which a count that the index can answer is repeated with `AS_SEARCH`, which reads their timestamps. */
 const RECOUNTED_MAX = 1e6;
+
+/** The index counts lines by stream, level and minute. */
+const INDEXED_MS = 60e3;
 
 /** Returns bars without lines. @param {Span} span @param {number} most @param {string} offset @returns {Grid} */
 function emptyBars(span, most, offset) {
@@ -107,7 +115,7 @@ async function countInto({ bars, grain, offset }, { query, by, keyOf }, slice, s
  */
 async function countAsSearch(query, span, most, fill) {
   const grid = emptyBars(span, most, AS_SEARCH);
-  const isIndexed = grid.grain % 60e3 === 0 && selectsOnlyLevels(query);
+  const isIndexed = grid.grain % INDEXED_MS === 0 && selectsOnlyLevels(query);
   if (isIndexed) {
     const indexed = emptyBars(span, most, '');
     await fill(indexed, false);
@@ -156,7 +164,7 @@ function addUp(grid, parts) {
   const { bars } = grid;
   const lines = (/** @type {string} */ key) => bars.reduce((sum, bar) => sum + (bar.parts.get(key) ?? 0), 0);
   const counted = parts.map((part) => ({ ...part, lines: lines(part.key) }));
-  return { ...grid, total: totalOf(bars), parts: counted.filter((part) => part.lines) };
+  return { ...grid, total: totalOf(bars), about: grid.offset ? '' : '≈', parts: counted.filter((part) => part.lines) };
 }
 
 /** @param {string} query @param {Scope} scope @param {(counts: Counts) => void} drawPart @returns {Promise<Counts>} */
@@ -169,7 +177,9 @@ export async function countLevels(query, scope, drawPart) {
   };
   const parts = () =>
     [...detected].map(([level, [...names]]) => {
-      const values = names.every((name) => /^\w+$/.test(name)) ? names : [];
+      // If a label decides between lines with one detected level, a filter on that level would find both parts.
+      const isOwn = (/** @type {string} */ name) => LEVELS.every((it) => it === level || !detected.get(it)?.has(name));
+      const values = names.every((name) => /^\w+$/.test(name) && isOwn(name)) ? names : [];
       return { key: level, name: level, colour: level, values };
     });
   const grouping = { query, by: 'level, detected_level', keyOf };
@@ -210,7 +220,8 @@ export async function countValues(query, { name, label }, seen, all, scope) {
     const rest = Math.max(0, total - (counted[at]?.total ?? 0));
     return { from, to, total: rest + (counted[at]?.total ?? 0), parts: new Map(counted[at]?.parts).set('', rest) };
   });
-  const parts = top.map((value, at) => ({ key: value, name: value, colour: `c${at}`, values: [value] }));
+  const colours = coloursOf(name, top);
+  const parts = top.map((value, at) => ({ key: value, name: value, colour: colours[at], values: [value] }));
   const rest = top.length < SPLIT_MAX ? `no ${name}` : 'other';
   return addUp({ ...all, bars }, [...parts, { key: '', name: rest, colour: 'unknown', values: [] }]);
 }
@@ -228,6 +239,17 @@ export async function countLines(query, span, signal, by = '', most = 1, ranking
   return result
     .map(({ metric, value }) => ({ value: metric[by] ?? '', lines: Number(value[1]) }))
     .sort((a, b) => b.lines - a.lines);
+}
+
+/**
+ * Counts lines by a stream label in up to `most` bars of whole minutes, so that the index answers all but the outer ones.
+ *
+ * @param {string} query @param {string} by @param {Span} span @param {number} most @param {AbortSignal} signal
+ */
+export async function countIndexedTrends(query, by, span, most, signal) {
+  const grid = emptyBars(span, Math.min(most, (span.to - span.from) / INDEXED_MS), '');
+  await countInto(grid, { query, by, keyOf: (labels) => labels[by] }, span, signal);
+  return grid.bars;
 }
 
 /** Returns whether a count has failed because it has more values than a query may have series. @param {unknown} error */

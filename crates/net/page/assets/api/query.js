@@ -21,8 +21,7 @@ export const POINTS_MAX = 160;
 
 /** Returns the query as sent to the server, with variables expanded. @param {string} query @param {Span} span */
 export function sent(query, span) {
-  const range = Math.max(1000, Math.round((span.to - span.from) / 1000) * 1000);
-  return withVariables(query, duration(stepFor(span, POINTS_MAX)), duration(range));
+  return withVariables(query, duration(stepFor(span, POINTS_MAX)), duration(Math.ceil(span.to - span.from)));
 }
 
 /**

@@ -24,9 +24,12 @@ export function timeAxis(span, xOf, y) {
   return [svg('line', { class: 'axis', x1: left, x2: right, y1: y + 0.5, y2: y + 0.5 }), ...marks];
 }
 
-/** Returns 0 and up to three round whole numbers that do not exceed `most`. @param {number} most at least 1 */
-export function roundCounts(most) {
-  const power = 10 ** Math.max(0, Math.floor(Math.log10(most / 4)));
-  const step = power * ([1, 2, 5].find((factor) => 4 * factor * power > most) ?? 10);
-  return Array.from({ length: Math.floor(most / step) + 1 }, (_, at) => at * step);
+/** Returns round values from `low` or below to `high` or above, at most six. @param {number} low @param {number} high */
+export function roundValues(low, high) {
+  const least = (high - low || 1) / 4;
+  const power = 10 ** Math.floor(Math.log10(least));
+  const step = power * ([1, 2, 5].find((factor) => factor * power >= least) ?? 10);
+  // A value on a tick must not add another by an error of rounding.
+  const [first, last] = [Math.floor(low / step + 1e-6), Math.ceil((high > low ? high : low + 1) / step - 1e-6)];
+  return Array.from({ length: last - first + 1 }, (_, at) => (first + at) * step);
 }

@@ -2,8 +2,8 @@
 // A click narrows the time range to one bar, a drag to several.
 
 import { announce, el, show, svg } from '../shell/dom.js';
-import { duration, writeSpan, zoneName } from '../time/time.js';
-import { roundCounts, timeAxis } from './axis.js';
+import { clipped, describePart, duration, elapsed, shareWithin, zoneName } from '../time/time.js';
+import { roundValues, timeAxis } from './axis.js';
 import { count, several, short } from './numbers.js';
 
 /** @typedef {import('../time/time.js').Span} Span */
@@ -32,6 +32,9 @@ export class Chart {
     this.step = 0;
     /** The times of the search. */
     this.span = { from: 0, to: 0 };
+    /** The times that had passed when the lines were counted. */
+    this.past = this.span;
+    this.about = '';
     this.at = -1;
     this.tip = el('div', { class: 'tip', hidden: true });
     this.width = 0;
@@ -52,13 +55,15 @@ export class Chart {
     root.addEventListener('keydown', (event) => this.key(event));
     root.addEventListener('blur', () => this.leave());
     new ResizeObserver(() => {
-      if (Math.abs(root.clientWidth - this.width) > 1) this.draw();
+      if (this.bars.length && Math.abs(root.clientWidth - this.width) > 1) this.draw();
     }).observe(root);
   }
 
   /** @param {import('../api/counts.js').Counts} counts */
-  set({ bars, span, step, parts, gap }) {
+  set({ bars, span, step, parts, gap, about }) {
     this.span = span;
+    this.past = elapsed(span);
+    this.about = about;
     this.step = step;
     this.uncounted = gap;
     this.bars = bars;
@@ -67,16 +72,28 @@ export class Chart {
     this.draw();
   }
 
+  /** Replaces the bars, which would pass for those of another search. @param {string} text */
+  say(text, kind = 'quiet') {
+    this.bars = [];
+    this.leave();
+    this.root.setAttribute('aria-label', text);
+    show(this.root, el('p', { class: kind }, text));
+  }
+
   draw() {
     const { bars, root } = this;
     const width = root.clientWidth;
     this.width = width;
-    if (!bars.length || !width) return show(root);
+    if (!width) return show(root);
     const most = Math.max(1, ...bars.map((bar) => bar.total));
     const each = (width - LEFT) / bars.length;
     const gap = each > 5 ? 1 : 0;
     const rects = bars.flatMap((bar, index) => {
       let bottom = HEIGHT;
+      // A step that is cut by the range, or still running, has fewer lines and would look like a drop.
+      const share = shareWithin(bar, this.past);
+      const room = Math.max(share < 1 ? 2 : 0.5, share * each - gap);
+      const left = LEFT + index * each + (bar.from < this.span.from ? each - gap - room : 0);
       return this.parts.toReversed().map(({ key, colour }) => {
         const lines = bar.parts.get(key);
         if (!lines) return null;
@@ -84,17 +101,18 @@ export class Chart {
         const height = Math.max(1.5, (lines / most) * (HEIGHT - TOP));
         bottom -= height;
         return svg('rect', {
-          class: colour,
-          x: (LEFT + index * each).toFixed(2),
+          class: share < 1 ? `${colour} partial` : colour,
+          x: left.toFixed(2),
           y: bottom.toFixed(2),
-          width: Math.max(0.5, each - gap).toFixed(2),
+          width: room.toFixed(2),
           height: height.toFixed(2),
         });
       });
     });
     const span = { from: bars[0].from, to: bars[bars.length - 1].to };
     const xOf = (/** @type {number} */ ms) => LEFT + ((ms - span.from) / (span.to - span.from)) * (width - LEFT);
-    const scale = roundCounts(most).flatMap((lines) => {
+    const ticks = roundValues(0, most).filter((lines) => Number.isInteger(lines) && lines <= most);
+    const scale = ticks.flatMap((lines) => {
       const y = Math.round(HEIGHT - (lines / most) * (HEIGHT - TOP)) + 0.5;
       return [
         svg('line', { class: 'grid', x1: LEFT, x2: width, y1: y, y2: y }),
@@ -105,7 +123,7 @@ export class Chart {
     const total = bars.reduce((sum, bar) => sum + bar.total, 0);
     root.setAttribute(
       'aria-label',
-      `${count(total)} lines over time. Arrows move through the bars, Enter narrows the time to one.`,
+      `${this.about}${count(total)} lines over time. Arrows move through the bars, Enter narrows the time to one.`,
     );
     const drawing = svg(
       'svg',
@@ -155,11 +173,13 @@ export class Chart {
       lines: bars.reduce((sum, bar) => sum + (bar.parts.get(part.key) ?? 0), 0),
     }));
     const shown = parts.filter(({ lines }) => lines > 0);
-    const when = writeSpan(this.counted(bars[0], bars[bars.length - 1]));
+    const when = describePart({ from: bars[0].from, to: bars[bars.length - 1].to }, this.past);
     show(
       this.tip,
       el('b', null, when),
-      ...shown.map(({ name, colour, lines }) => el('span', { class: colour }, `${name}: ${several(lines, 'line')}`)),
+      ...shown.map(({ name, colour, lines }) =>
+        el('span', { class: colour }, `${name}: ${this.about}${several(lines, 'line')}`),
+      ),
       !shown.length && el('span', null, bars[0].from < (this.uncounted?.to ?? 0) ? 'not counted' : 'no lines'),
     );
     this.tip.hidden = false;
@@ -179,13 +199,7 @@ export class Chart {
   take(one, other) {
     const [first, last] = [this.bars[Math.min(one, other)], this.bars[Math.max(one, other)]];
     this.leave();
-    if (first && last) this.narrow(this.counted(first, last));
-  }
-
-  /** Returns the times whose lines the bars from `first` to `last` count. @param {Bar} first @param {Bar} last */
-  counted(first, last) {
-    const { from, to } = this.span;
-    return { from: Math.max(first.from, Math.floor(from)), to: Math.min(last.to, Math.ceil(to)) };
+    if (first && last) this.narrow(clipped({ from: first.from, to: last.to }, this.span));
   }
 
   /** @param {KeyboardEvent} event */

@@ -1,57 +1,40 @@
-// Shows the result of a metric query as lines, stacked bars or a table.
+// Shows the result of a metric query as lines, bars or a table. All three have the same points.
 
 import { el, overBar, show, table } from '../shell/dom.js';
-import { count, short } from './numbers.js';
-import { plot } from './plot.js';
+import { duration, writeSpan } from '../time/time.js';
+import { coloursOf } from './colours.js';
+import { count, exact } from './numbers.js';
+import { extent, plot } from './plot.js';
 
 /** @typedef {{ metric: Record<string, string>, values: [number, string][] }} Matrix */
-/** @typedef {{ name: string, colour: string, points: Map<number, number>, last: number, least: number, most: number, mean: number }} Series */
+/** @typedef {import('../api/series.js').Measured} Measured */
+/** @typedef {import('./plot.js').Series & { last: number, least: number, most: number, mean: number }} Series */
 /** @typedef {'lines' | 'bars' | 'table'} View */
 
 /** Maximum number of series drawn. More would be unreadable, and the table lists all. */
 const DRAWN_MAX = 50;
 
-/** Number of series colours in the stylesheet. */
-export const COLOURS = 10;
-
 const VIEWS = /** @type {const} */ (['lines', 'bars', 'table']);
 
-/** @param {Matrix[]} result @returns {Series[]} largest first */
-function seriesOf(result) {
-  const series = result.map(({ metric, values }) => {
-    const points = new Map(values.map(([time, value]) => [Math.round(time * 1000), Number(value)]));
-    const numbers = [...points.values()];
-    const sum = numbers.reduce((total, n) => total + n, 0);
-    const name = Object.entries(metric)
-      .map(([label, value]) => `${label}="${value}"`)
-      .join(', ');
-    return {
-      name: name || 'value',
-      colour: '',
-      points,
-      last: numbers.at(-1) ?? NaN,
-      mean: sum / numbers.length,
-      least: numbers.reduce((a, b) => Math.min(a, b), Infinity),
-      most: numbers.reduce((a, b) => Math.max(a, b), -Infinity),
-    };
-  });
-  series.sort((a, b) => b.mean - a.mean || a.name.localeCompare(b.name));
-  return series.map((one, at) => ({ ...one, colour: `c${at % COLOURS}` }));
+/** Orders numbers from the largest, and those of a series without points last. @param {number} a @param {number} b */
+function descending(a, b) {
+  return Number(!Number.isFinite(a)) - Number(!Number.isFinite(b)) || b - a || 0;
 }
 
-/** Gives each series a value at every step. @param {Series[]} series @param {import('../time/time.js').Span} span @param {number} step */
-function withZeros(series, span, step) {
-  // The server may have aligned the steps.
-  const [known = span.to] = series[0]?.points.keys() ?? [];
-  const first = known - Math.max(0, Math.ceil((known - span.from) / step) - 1) * step;
-  const times = Array.from(
-    { length: Math.floor((Math.max(span.to, known) - first) / step) + 1 },
-    (_, at) => first + at * step,
+/** @param {Measured} measured @returns {Series[]} largest first */
+function summarized({ query, series }) {
+  const all = series.map(({ name, points }) => {
+    const values = [...points.values()];
+    const [least, most] = extent(values);
+    const mean = values.reduce((sum, value) => sum + value, 0) / values.length;
+    return { name, points, last: values.at(-1) ?? NaN, mean, least, most };
+  });
+  all.sort((a, b) => descending(a.mean, b.mean) || a.name.localeCompare(b.name));
+  const colours = coloursOf(
+    query,
+    all.slice(0, DRAWN_MAX).map(({ name }) => name),
   );
-  return series.map((one) => ({
-    ...one,
-    points: new Map([...times.map((time) => /** @type {const} */ ([time, 0])), ...one.points]),
-  }));
+  return all.map((one, at) => ({ ...one, colour: colours[at] ?? '' }));
 }
 
 export class Metric {
@@ -67,43 +50,36 @@ export class Metric {
     /** Names of series that are not drawn. @type {Set<string>} */
     this.hidden = new Set();
     this.sort = { by: /** @type {'name' | 'last' | 'mean' | 'least' | 'most'} */ ('mean'), up: false };
-    this.span = { from: 0, to: 1 };
-    this.step = 1;
-    this.isCount = false;
-    this.isTotal = false;
+    /** @type {Measured} */
+    this.measured = { query: '', series: [], span: { from: 0, to: 1 }, step: 1, isCount: false, isTotal: false };
     this.width = 0;
     new ResizeObserver(() => {
       if (!root.hidden && Math.abs(root.clientWidth - this.width) > 1) this.draw();
     }).observe(root);
   }
 
-  /**
-   * @param {Matrix[]} result @param {import('../time/time.js').Span} span @param {number} step @param {View} view
-   * @param {boolean} isCount whether a step without a value has no lines, which is drawn as 0
-   */
-  set(result, span, step, view, isCount) {
-    Object.assign(this, { series: seriesOf(result), span, step, view, isCount, isTotal: false });
-    this.hidden.clear();
+  /** @param {Measured} measured @param {View} view */
+  set(measured, view) {
+    if (measured.query !== this.measured.query) this.hidden.clear();
+    Object.assign(this, { measured, series: summarized(measured), view });
+    if (this.series.every(({ name }) => this.hidden.has(name))) this.hidden.clear();
     this.draw();
   }
 
-  /** Shows one value for each series. @param {{ metric: Matrix['metric'], value: [number, string] }[]} result */
-  setTotals(result) {
-    this.series = seriesOf(result.map(({ metric, value }) => ({ metric, values: [value] })));
-    this.isTotal = true;
-    this.draw();
-  }
-
+  /** Shows one value for each series. */
   totals() {
     const most = this.series[0].last;
-    const text = (/** @type {number} */ value) => (Math.abs(value) < 1 ? short(value) : count(value));
-    const rows = this.series.map(({ name, last }) => [el('code', null, name), overBar(last / most, text(last))]);
+    const spread = most - (this.series.findLast(({ points }) => points.size)?.last ?? most);
+    const rows = this.series.map(({ name, last }) => [
+      el('code', null, name),
+      overBar(last > 0 ? last / most : 0, exact(last, spread)),
+    ]);
     return el('div', { class: 'totals' }, table(['Series', 'Over the whole range'], rows));
   }
 
   draw() {
     this.width = this.root.clientWidth;
-    if (this.isTotal && this.series.length) return show(this.root, this.totals());
+    if (this.measured.isTotal && this.series.length) return show(this.root, this.totals());
     const views = VIEWS.map((view) =>
       el(
         'button',
@@ -120,7 +96,16 @@ export class Metric {
       this.root,
       el('div', { class: 'choice', role: 'group', 'aria-label': 'How to show the answer' }, ...views),
       body,
+      this.series.length > 0 && this.caption(),
     );
+  }
+
+  /** Says which times the points cover, since they end with the last whole step. */
+  caption() {
+    const { span, step, isCount } = this.measured;
+    const bars = isCount ? 'The bars are stacked.' : 'The bars overlap: each begins at 0.';
+    const hasSeveral = this.view === 'bars' && this.series.length > 1;
+    return el('p', { class: 'quiet' }, `Steps of ${duration(step)}, ${writeSpan(span)}. `, hasSeveral && bars);
   }
 
   /** @param {View} view */
@@ -132,11 +117,10 @@ export class Metric {
   }
 
   picture() {
-    const drawn = this.series.filter((one) => !this.hidden.has(one.name)).slice(0, DRAWN_MAX);
-    const { span, step } = this;
+    const drawn = this.series.slice(0, DRAWN_MAX).filter((one) => !this.hidden.has(one.name));
     return plot(
-      this.isCount && this.view === 'lines' ? withZeros(drawn, span, step) : drawn,
-      { span, step, width: Math.max(200, this.width), isStacked: this.view === 'bars' },
+      drawn,
+      { ...this.measured, width: Math.max(200, this.width), hasBars: this.view === 'bars' },
       this.narrow,
     );
   }
@@ -182,8 +166,8 @@ export class Metric {
     ]);
     const { by, up } = this.sort;
     const sorted = [...this.series].sort((a, b) => {
-      const order = by === 'name' ? a.name.localeCompare(b.name) : a[by] - b[by];
-      return up ? order : -order;
+      if (by === 'name') return up ? a.name.localeCompare(b.name) : b.name.localeCompare(a.name);
+      return up ? descending(-a[by], -b[by]) : descending(a[by], b[by]);
     });
     const heads = columns.map(([key, title]) =>
       el(
@@ -207,7 +191,9 @@ export class Metric {
         'tr',
         null,
         el('td', null, one.name),
-        ...columns.slice(1).map(([key]) => el('td', { class: 'number' }, short(/** @type {number} */ (one[key])))),
+        ...[one.last, one.mean, one.least, one.most].map((value) =>
+          el('td', { class: 'number' }, exact(value, one.most - one.least)),
+        ),
       ),
     );
     return el(

@@ -1,112 +1,150 @@
-// Plots series as curves or stacked bars. A tooltip shows the values under the pointer, and a drag narrows the time
-// range.
+// Plots series as curves or bars. A tooltip shows the values under the pointer or the finger, and a drag narrows the time
+// range to whole steps.
 
 import { el, show, svg } from '../shell/dom.js';
-import { writeTime } from '../time/time.js';
-import { timeAxis } from './axis.js';
-import { short } from './numbers.js';
+import { describePart, shareWithin, writeSpan } from '../time/time.js';
+import { roundValues, timeAxis } from './axis.js';
+import { exact, short } from './numbers.js';
 
-/** @typedef {Omit<import('./metric.js').Series, 'last' | 'mean'>} Series */
+/** @typedef {{ name: string, colour: string, points: Map<number, number> }} Series a point ends its step */
 /** @typedef {import('../time/time.js').Span} Span */
 /** @typedef {(of: number) => number} Scale */
+/**
+ * @typedef {object} Form
+ * @property {Span} span
+ * @property {number} step
+ * @property {number} width
+ * @property {boolean} hasBars
+ * @property {boolean} isCount whether the values are amounts, whose bars are stacked and whose axis begins at 0
+ * @property {Span} [counted] the times that the values cover, if the outer steps reach beyond them
+ * @property {(value: number) => string} [format]
+ */
 
 const HEIGHT = 300;
 
-/** Margin for the axis labels. */
-const LEFT = 52;
+/** Margins, and the width of a character in the labels of the axis. */
+const LEFT_MIN = 44;
 const RIGHT = 8;
+const CHARACTER_PIXELS = 6.5;
+
+/** Curves that vary by less than this share of their values get an axis without 0. */
+const NARROW = 0.1;
 
 /** Maximum number of series in the tooltip. */
 const TOLD_MAX = 12;
 
 /** A drag shorter than this is a click. */
-const DRAG_PIXELS = 5;
+const DRAG_PIXELS = 8;
 
-/**
- * @param {Series[]} series
- * @param {{ span: Span, step: number, width: number, isStacked: boolean, format?: typeof short }} form
- * @param {(span: Span) => void} narrow
- */
-export function plot(series, { span, step, width, isStacked, format = short }, narrow) {
+/** Returns the lowest and the highest of some numbers. @param {number[]} values */
+export function extent(values) {
+  return [values.reduce((a, b) => Math.min(a, b), Infinity), values.reduce((a, b) => Math.max(a, b), -Infinity)];
+}
+
+/** @param {Series[]} series @param {Form} form @param {(span: Span) => void} narrow */
+export function plot(series, form, narrow) {
+  const { span, step, width, hasBars, isCount, counted = span } = form;
   const times = [...new Set(series.flatMap((one) => [...one.points.keys()]))].sort((a, b) => a - b);
-  const sums = times.map((time) => series.reduce((sum, one) => sum + Math.max(0, one.points.get(time) ?? 0), 0));
-  const top = (isStacked ? sums : series.map((one) => one.most)).reduce((a, b) => Math.max(a, b), 1e-12);
-  const low = isStacked ? 0 : series.reduce((a, one) => Math.min(a, one.least), 0);
-  const room = width - LEFT - RIGHT;
-  const x = (/** @type {number} */ time) => LEFT + ((time - span.from) / (span.to - span.from)) * room;
+  const values =
+    hasBars && isCount
+      ? times.map((time) => series.reduce((sum, one) => sum + (one.points.get(time) ?? 0), 0))
+      : series.flatMap((one) => [...one.points.values()]);
+  const [least, most] = extent(values);
+  const variation = (most - least) / Math.abs(most);
+  // Below a billionth, the differences are errors of rounding.
+  const isNarrow = !hasBars && !isCount && variation > 1e-9 && variation < NARROW;
+  const ticks = isNarrow ? roundValues(least, most) : roundValues(Math.min(0, least), Math.max(0, most));
+  const labels = ticks.map((value) => form.format?.(value) ?? short(value, 12));
+  const left = Math.max(LEFT_MIN, ...labels.map((text) => 8 + CHARACTER_PIXELS * text.length));
+  const [low, top] = extent(ticks);
+  const x = (/** @type {number} */ time) =>
+    left + ((time - span.from) / (span.to - span.from)) * (width - left - RIGHT);
   const y = (/** @type {number} */ value) => HEIGHT - ((value - low) / (top - low)) * (HEIGHT - 12);
-  const each = Math.max(1, (step / (span.to - span.from)) * room);
-  const shapes = isStacked ? bars(series, times, x, y, each) : series.flatMap((one) => curve(one, x, y, step));
-  const lines = [0, 0.25, 0.5, 0.75, 1].flatMap((part) => {
-    const value = low + part * (top - low);
-    return [
-      svg('line', { class: 'grid', x1: LEFT, x2: width - RIGHT, y1: y(value), y2: y(value) }),
-      svg('text', { class: 'value', x: LEFT - 8, y: y(value) + 4 }, format(value)),
-    ];
-  });
-  const marks = timeAxis(span, x, HEIGHT);
+  const shapes = hasBars
+    ? times.flatMap((time) => bars(series, time, form, x, y))
+    : series.flatMap((one) => curve(one, x, y, step));
+  const grid = ticks.flatMap((value, at) => [
+    svg('line', { class: 'grid', x1: left, x2: width - RIGHT, y1: y(value), y2: y(value) }),
+    svg('text', { class: 'value', x: left - 8, y: y(value) + 4 }, labels[at]),
+  ]);
   const band = svg('rect', { class: 'band', y: 0, height: HEIGHT, width: 0 });
   const cursor = svg('line', { class: 'cursor', y1: 0, y2: HEIGHT, visibility: 'hidden' });
   const tip = el('div', { class: 'tip', hidden: true });
   const label = `${series.length} series over time; the table has their values`;
-  const drawing = svg('svg', { width, height: HEIGHT + 24 }, band, ...lines, ...marks, ...shapes, cursor);
-  const figure = el('div', { class: 'figure', role: 'img', 'aria-label': label }, drawing, tip);
+  const axis = timeAxis(span, x, HEIGHT);
+  const drawing = svg('svg', { width, height: HEIGHT + 24 }, band, ...grid, ...axis, ...shapes, cursor);
+  const figure = el('div', { class: 'figure', role: 'img', 'aria-label': label, tabindex: -1 }, drawing, tip);
 
   /** Position at which a drag began. @type {number | null} */
   let begun = null;
   const place = (/** @type {PointerEvent} */ event) => event.clientX - figure.getBoundingClientRect().left;
-  const time = (/** @type {number} */ at) => span.from + ((at - LEFT) / room) * (span.to - span.from);
-  figure.addEventListener('pointermove', (event) => {
+  const markOf = (/** @type {number} */ time) => x(hasBars ? time - step / 2 : time);
+  const point = (/** @type {PointerEvent} */ event) => {
     const at = place(event);
-    if (begun !== null) {
-      band.setAttribute('x', String(Math.min(at, begun)));
-      band.setAttribute('width', String(Math.abs(at - begun)));
-    }
-    const nearest = times.reduce((a, b) => (Math.abs(x(b) - at) < Math.abs(x(a) - at) ? b : a), times[0]);
-    if (nearest === undefined) return;
-    for (const end of ['x1', 'x2']) cursor.setAttribute(end, String(x(nearest)));
+    band.setAttribute('x', String(Math.min(at, begun ?? at)));
+    band.setAttribute('width', String(Math.abs(at - (begun ?? at))));
+    if (!times.length) return;
+    const time = times.reduce((a, b) => (Math.abs(markOf(b) - at) < Math.abs(markOf(a) - at) ? b : a));
+    const mark = markOf(time);
+    for (const end of ['x1', 'x2']) cursor.setAttribute(end, String(mark));
     cursor.setAttribute('visibility', 'visible');
-    tell(tip, series, nearest, format);
-    const left = x(nearest) > width / 2 ? x(nearest) - tip.offsetWidth - 12 : x(nearest) + 12;
-    tip.style.left = `${Math.max(0, Math.min(width - tip.offsetWidth, left))}px`;
-  });
+    const own = { from: time - step, to: time };
+    const when = form.counted ? describePart(own, counted) : writeSpan(own);
+    tell(tip, when, series, time, form.format ?? ((value) => exact(value, most - least)));
+    const beside = mark > width / 2 ? mark - tip.offsetWidth - 12 : mark + 12;
+    tip.style.left = `${Math.max(0, Math.min(width - tip.offsetWidth, beside))}px`;
+  };
+  const leave = () => {
+    begun = null;
+    band.setAttribute('width', '0');
+    tip.hidden = true;
+    cursor.setAttribute('visibility', 'hidden');
+  };
   figure.addEventListener('pointerdown', (event) => {
     if (event.button !== 0) return;
     begun = place(event);
     figure.setPointerCapture(event.pointerId);
+    point(event);
   });
+  figure.addEventListener('pointermove', point);
   figure.addEventListener('pointerup', (event) => {
-    const [from, to] = [begun ?? 0, place(event)].sort((a, b) => a - b);
-    const isDrag = begun !== null && to - from >= DRAG_PIXELS;
+    const [from, to] = extent([begun ?? place(event), place(event)]);
     begun = null;
-    band.setAttribute('width', '0');
-    if (!isDrag) return;
-    // Round to seconds unless the range is very short.
-    const unit = time(to) - time(from) > 10e3 ? 1000 : 1;
-    const round = (/** @type {number} */ at) => Math.round(time(at) / unit) * unit;
-    narrow({ from: Math.max(span.from, round(from)), to: Math.min(span.to, round(to)) });
+    point(event);
+    if (to - from < DRAG_PIXELS) return;
+    const steps = (/** @type {number} */ at) => (at - left) / (x(span.from + step) - left);
+    const part = {
+      from: Math.max(span.from, span.from + Math.floor(steps(from)) * step),
+      to: Math.min(span.to, span.from + Math.ceil(steps(to)) * step),
+    };
+    if (part.from < part.to) narrow(part);
   });
-  figure.addEventListener('pointerleave', () => {
-    tip.hidden = true;
-    cursor.setAttribute('visibility', 'hidden');
-  });
+  // A finger leaves as soon as it is lifted, so its values stay until a tap elsewhere.
+  figure.addEventListener('pointerleave', (event) => event.pointerType !== 'touch' && leave());
+  figure.addEventListener('pointercancel', leave);
+  figure.addEventListener('blur', leave);
   return figure;
 }
 
 /**
  * Shows the values at `time` in the tooltip, largest first.
  *
- * @param {HTMLElement} tip @param {Series[]} series @param {number} time @param {typeof short} format
+ * @param {HTMLElement} tip @param {string} when @param {Series[]} series @param {number} time
+ * @param {(value: number) => string} format
  */
-function tell(tip, series, time, format) {
-  const value = (/** @type {Series} */ one) => one.points.get(time) ?? 0;
-  const there = series.filter((one) => one.points.has(time)).sort((a, b) => value(b) - value(a));
+function tell(tip, when, series, time, format) {
+  const there = pointsAt(series, time).sort((a, b) => b.value - a.value);
   const told = there
     .slice(0, TOLD_MAX)
-    .map((one) => el('span', { class: one.colour }, `${format(value(one))}  ${one.name}`));
+    .map(({ colour, name, value }) => el('span', { class: colour }, `${format(value)}  ${name}`));
   const rest = there.length - told.length;
-  show(tip, el('b', null, writeTime(time)), ...told, rest > 0 && `and ${rest} more`);
+  show(tip, el('b', null, when), ...told, rest > 0 && `and ${rest} more`);
   tip.hidden = false;
+}
+
+/** @param {Series[]} series @param {number} time */
+function pointsAt(series, time) {
+  return series.filter((one) => one.points.has(time)).map((one) => ({ ...one, value: one.points.get(time) ?? 0 }));
 }
 
 /**
@@ -130,26 +168,27 @@ function curve(one, x, y, step) {
   return [svg('path', { class: `curve ${one.colour}`, d }), ...alone];
 }
 
-/** @param {Series[]} series @param {number[]} times @param {Scale} x @param {Scale} y @param {number} each */
-function bars(series, times, x, y, each) {
-  return times.flatMap((time) => {
-    let sum = 0;
-    return series.map((one) => {
-      const value = Math.max(0, one.points.get(time) ?? 0);
-      if (!value) return null;
-      const bottom = y(sum);
-      sum += value;
-      // A value covers the step that ends at its time.
-      const left = Math.max(LEFT, x(time) - each);
-      const width = Math.max(1, x(time) - left - (each > 4 ? 1 : 0));
-      const height = Math.max(0.5, bottom - y(sum));
-      return svg('rect', {
-        class: one.colour,
-        x: left.toFixed(1),
-        y: y(sum).toFixed(1),
-        width: width.toFixed(1),
-        height: height.toFixed(1),
-      });
+/**
+ * Draws the bars of one step. Percentiles or ratios have no sum, so each of their bars begins at 0, the shortest in front.
+ *
+ * @param {Series[]} series @param {number} time @param {Form} form @param {Scale} x @param {Scale} y
+ */
+function bars(series, time, { span, step, isCount, counted }, x, y) {
+  const there = pointsAt(series, time).filter(({ value }) => value);
+  if (!isCount) there.sort((a, b) => Math.abs(b.value) - Math.abs(a.value));
+  const left = x(Math.max(span.from, time - step));
+  const share = counted ? shareWithin({ from: time - step, to: time }, counted) : 1;
+  const room = share * (x(time) - left);
+  let sum = 0;
+  return there.map(({ colour, value }) => {
+    const [top, bottom] = extent([y(sum), y(sum + value)]);
+    if (isCount) sum += value;
+    return svg('rect', {
+      class: share < 1 ? `${colour} partial` : colour,
+      x: left.toFixed(1),
+      y: top.toFixed(1),
+      width: Math.max(1.5, room > 4 ? room - 1 : room).toFixed(1),
+      height: Math.max(0.5, bottom - top).toFixed(1),
     });
   });
 }

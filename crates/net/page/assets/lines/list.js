@@ -129,6 +129,8 @@ export class List {
     // Only the times of other days have a date. The table needs one width for all.
     const times = [lines[0], lines.at(-1)].map((line) => (line ? clock(line.ms).length : 0));
     this.root.parentElement?.style.setProperty('--time', this.columns.length ? `${Math.max(...times)}ch` : 'auto');
+    const hasCritical = lines.some(({ level }) => level === 'critical');
+    this.root.parentElement?.style.setProperty('--level', hasCritical ? '8ch' : '5ch');
     const source = this.columns.length ? null : telling(lines);
     if (source !== this.source) {
       this.source = source;
@@ -185,7 +187,8 @@ export class List {
       if (!row) {
         row = this.row(line, at);
         this.rows.set(line, row);
-        if (settings.wrap || this.open.has(line)) this.resized.observe(row);
+        // In a narrow window, the cells of a table wrap.
+        if (settings.wrap || this.columns.length || this.open.has(line)) this.resized.observe(row);
       }
       if (row === place) place = place.nextElementSibling;
       else this.root.insertBefore(row, place);

@@ -9,8 +9,8 @@ import { searched } from '../query/marks.js';
 import { filterFor, levelCondition, toggled } from '../query/refine.js';
 import { announce, el, show } from '../shell/dom.js';
 import { parts, reveal } from '../shell/frame.js';
+import { reach } from '../views/notices.js';
 import { sidebar } from '../views/sidebar.js';
-import { reach } from '../views/usage.js';
 import { asLabel, fieldName, fieldValue, mostFrequent, stagesFor } from './fields.js';
 import { idOf, isMatch, onlyNew } from './lines.js';
 import { Progress } from './progress.js';
@@ -44,6 +44,8 @@ export class Search {
     this.direction = 'backward';
     /** Total number of lines counted for the chart, or null while pending. @type {number | null} */
     this.total = null;
+    /** Precedes a total that is approximate. */
+    this.about = '';
     this.took = '';
     this.pager = new Pager('', this.span, this.direction);
     this.progress = new Progress(this.signal);
@@ -74,6 +76,8 @@ export class Search {
       // Reserve the chart's space while the counts are pending.
       reveal(state.view === 'patterns' ? 'patterns' : 'lines', found.length > 0);
       show(parts.fields);
+      show(parts.levels);
+      if (this.chart.span !== span) this.chart.say('Counting …');
       this.list.set(found, searched(text));
       isShown = true;
       if (found.length || !this.pager.hasMore) shown();
@@ -131,6 +135,7 @@ export class Search {
       const counts = await levels;
       if (signal.aborted) return;
       this.total = counts.total;
+      this.about = counts.about;
       parts.chart.hidden = counts.total === 0;
       this.summarize();
       if (split) return await this.drawValues(counts, split);
@@ -139,8 +144,7 @@ export class Search {
     } catch (error) {
       if (signal.aborted) return;
       // The lines are useful without the chart.
-      parts.chart.hidden = true;
-      show(parts.levels, split && el('span', { class: 'problem' }, /** @type {Error} */ (error).message));
+      this.chart.say(`The lines could not be counted: ${/** @type {Error} */ (error).message}`, 'problem');
     }
   }
 
@@ -153,7 +157,7 @@ export class Search {
       return el(
         'button',
         { class: colour, 'aria-pressed': isAlone, disabled: !condition, onclick },
-        `${name} ${short(lines)}`,
+        `${name} ${counts.about}${short(lines)}`,
       );
     });
     show(parts.levels, ...buttons);
@@ -173,7 +177,7 @@ export class Search {
     const buttons = counts.parts.map(({ name: title, colour, lines, values: [value] }) => {
       const onclick = () =>
         this.actions.edit(filterFor({ name, value, origin: 'line', stage: stages.join(' ').trim() }));
-      const text = [el('span', null, title), ` (${short(lines)})`];
+      const text = [el('span', null, title), ` (${counts.about}${short(lines)})`];
       return el('button', { class: colour, title, disabled: value === undefined, onclick }, ...text);
     });
     const isAbsent = counts.parts.every(({ values }) => !values.length);
@@ -221,7 +225,8 @@ export class Search {
         ? 'Oldest'
         : 'Newest';
     const part = isPart ? `${which} ${total > shown ? `${count(shown)} of ` : ''}` : '';
-    parts.summary.textContent = `${shown ? part + several(total, 'line') : `No lines${this.pager.hasMore ? ' so far' : ''}`} · ${this.took}`;
+    const about = total > shown ? this.about : '';
+    parts.summary.textContent = `${shown ? part + about + several(total, 'line') : `No lines${this.pager.hasMore ? ' so far' : ''}`} · ${this.took}`;
     const last = isAll ? `No ${this.beyond()} lines in this time range.` : '';
     parts.end.textContent = shown || this.pager.hasMore ? last : 'No lines match.';
   }

@@ -27,14 +27,20 @@ export function columnOf(name) {
   return name === LINE ? `${LINE}_extracted` : name;
 }
 
+/** Returns the number of characters that a text is wide. Those of East Asia and emoji take two. @param {string} text */
+function widthOf(text) {
+  const start = text.slice(0, WIDTH_MAX);
+  return start.length + (start.match(/[\u1100-\u115f\u2e80-\ud7a3\uf900-\ufaff\uff00-\uff60]/g)?.length ?? 0);
+}
+
 /** Gives each column the width that most of its values need. @param {string[]} names @param {Line[]} lines @returns {Column[]} */
 export function measured(names, lines) {
   const sample = lines.slice(0, SAMPLE);
   return names.map((name) => {
-    const lengths = sample.map((line) => plain(cellText(line, name)).length).sort((a, b) => a - b);
+    const lengths = sample.map((line) => widthOf(plain(cellText(line, name)))).sort((a, b) => a - b);
     const most = lengths[Math.floor(0.98 * lengths.length)] ?? 0;
     // The head also has a button.
-    return { name, width: Math.min(WIDTH_MAX, Math.max(name.length + 3, most + 1)) };
+    return { name, width: Math.min(WIDTH_MAX, Math.max(widthOf(name) + 3, most + 1)) };
   });
 }
 

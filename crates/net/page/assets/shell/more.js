@@ -1,7 +1,6 @@
 // The menu with browser settings, links to other pages and keyboard shortcuts.
 
 import { rulesLink } from '../alerts/rules.js';
-import { usageLink } from '../views/usage.js';
 import { el } from './dom.js';
 import { popup } from './popup.js';
 import { choose, settings } from './settings.js';
@@ -86,4 +85,8 @@ export function more(button, run) {
       el('dl', { class: 'keys' }, ...KEYS.flatMap(([key, what]) => [el('dt', null, key), el('dd', null, what)])),
     ];
   });
+}
+
+export function usageLink() {
+  return el('a', { href: '?view=usage&from=now-7d' }, 'Usage: who sends, stores and reads most');
 }

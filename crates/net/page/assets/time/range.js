@@ -5,14 +5,13 @@ import { el } from '../shell/dom.js';
 import { popup } from '../shell/popup.js';
 import { choose, settings } from '../shell/settings.js';
 import { now } from './now.js';
-import { CLOCK, describe, lengthOf, parseTime, QUICK, resolve, writeTime } from './time.js';
+import { CLOCK, parseTime, UNITS } from './parse.js';
+import { describe, faultOf, fixed, lengthOf, QUICK, resolve, writeTime } from './time.js';
 
 /** @typedef {import('./time.js').Range} Range */
 
-const DAY_MS = 86400e3;
-
 /** The longest range that a query may have, and the tenant whose limit that is. It begins with the server's default. */
-const longest = { ms: 30 * DAY_MS, tenant: /** @type {string | null} */ (null) };
+const longest = { ms: 30 * UNITS.d, tenant: /** @type {string | null} */ (null) };
 
 /** Learns the tenant's limit, so that the panel offers no range that the server refuses. */
 export async function learnLimit() {
@@ -66,16 +65,11 @@ export function rangePanel(button, current, chosen) {
     const problem = el('p', { class: 'problem', role: 'alert' });
     const submit = (/** @type {Event} */ event) => {
       event.preventDefault();
-      const moment = now();
-      const begin = parseTime(from.value, moment);
-      // A time of day ends the range when it first comes after the start.
-      const end = parseTime(to.value, begin !== null && CLOCK.test(to.value.trim()) ? begin + DAY_MS : moment, true);
-      const wrong = begin === null ? from : end === null ? to : null;
-      if (wrong)
-        problem.textContent = `“${wrong.value}” is not a time. Write 23:50, yesterday, now-2h or 2026-03-01 12:00.`;
-      else if (/** @type {number} */ (begin) >= /** @type {number} */ (end))
-        problem.textContent = 'The end must be after the start.';
-      else take({ from: stored(from.value, begin), to: stored(to.value, end) });
+      const range = entered(from.value.trim(), to.value.trim());
+      const fault = faultOf(range);
+      if (!fault) return take(range);
+      const wrong = [from, to].find(({ value }) => parseTime(value, now()) === null);
+      problem.textContent = `${fault}.${wrong ? ' Write 23:50, yesterday, now-2h or 2026-03-01 12:00.' : ''}`;
       wrong?.focus();
     };
     const zone = (/** @type {'' | 'utc'} */ value, /** @type {string} */ name) =>
@@ -111,10 +105,16 @@ export function rangePanel(button, current, chosen) {
 }
 
 /**
- * Returns a time's form in links. Absolute times become milliseconds, which do not depend on the zone.
+ * Returns the range of two typed times, in the form of links. Only times that begin with `now` go on moving.
  *
- * @param {string} text @param {number | null} ms
+ * @param {string} start @param {string} end @returns {Range}
  */
-function stored(text, ms) {
-  return text.trim().startsWith('now') ? text.trim() : String(ms);
+function entered(start, end) {
+  const from = parseTime(start, now());
+  // A time of day ends the range when it first comes after the start.
+  const to = parseTime(end, from !== null && CLOCK.test(end) ? from + UNITS.d : now(), true);
+  const range = { from: start, to: from !== null && to !== null && CLOCK.test(end) ? fixed({ from, to }).to : end };
+  if (from === null || to === null || faultOf(range)) return range;
+  const times = fixed(resolve(range));
+  return { from: start.startsWith('now') ? start : times.from, to: end.startsWith('now') ? end : times.to };
 }

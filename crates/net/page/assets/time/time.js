@@ -1,19 +1,22 @@
-// Conversions between user input (`now-1h`, `2026-03-01 12:00`), API timestamps (nanoseconds) and displayed times.
+// Resolves a time range to the times and steps that every view uses, and formats times.
+//
+// A span includes its start and excludes its end, like a search. Views derive no times of their own: what has passed of a
+// span, the span before it, its steps and its form in a link all come from here.
 
 import { settings } from '../shell/settings.js';
 import { now } from './now.js';
+import { floorShown, parseTime, UNITS, unzoned, zoned } from './parse.js';
 
 /** @typedef {{ from: string, to: string }} Range as written */
 /** @typedef {{ from: number, to: number }} Span in milliseconds */
 
-const UNITS = { s: 1e3, m: 60e3, h: 3600e3, d: 86400e3, w: 604800e3 };
 const NAMES = { s: 'second', m: 'minute', h: 'hour', d: 'day', w: 'week', M: 'month', y: 'year' };
 
 /** The preset time ranges. */
 export const QUICK = ['5m', '15m', '30m', '1h', '3h', '6h', '12h', '24h', '2d', '7d', '30d', '90d'];
 
-/** A time of day. */
-export const CLOCK = /^\d\d?:\d\d(:\d\d([.,]\d+)?)?$/;
+/** The last time that the server's nanoseconds can hold, in the year 2262. */
+const TIME_MAX = 9.2e12;
 
 /** Steps between the points of a chart, in milliseconds. */
 const STEPS = [
@@ -21,103 +24,74 @@ const STEPS = [
   86400e3, 172800e3, 604800e3,
 ];
 
-/**
- * Parses a time to milliseconds, or returns null. `isEnd` makes `now/d` the end of the day instead of its start.
- *
- * @param {string} text
- * @param {number} moment the value of `now`
- * @param {boolean} [isEnd]
- * @returns {number | null}
- */
-export function parseTime(text, moment, isEnd = false) {
-  const written = text.trim();
-  if (written.startsWith('now')) return relative(written.slice(3), moment, isEnd);
-  const [, word, time] = /^(today|yesterday)?\s*(.*)$/is.exec(written) ?? [];
-  const daysAgo = Number(word?.toLowerCase() === 'yesterday');
-  if (word && !time) return relative(`-${daysAgo}d/d`, moment, isEnd);
-  if (CLOCK.test(time)) {
-    const on = (/** @type {number} */ ago) =>
-      parseTime(`${writeTime(moment - ago * UNITS.d).slice(0, 10)} ${time}`, moment);
-    // Without a day, it is the last time that the clock showed this.
-    return on(word ? daysAgo : Number((on(0) ?? 0) > moment));
-  }
-  if (/^\d{9,10}$/.test(written)) return Number(written) * 1e3;
-  if (/^\d{13}$/.test(written)) return Number(written);
-  if (/^\d{19}$/.test(written)) return Number(written.slice(0, 13));
-  const match =
-    /^(\d{4})-(\d\d?)-(\d\d?)(?:[ T](\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?)?\s*(Z|[+-]\d\d:?\d\d)?$/.exec(
-      written,
-    );
-  if (!match) return null;
-  const [year, month, day, hour, minute, second] = match.slice(1, 7).map((part) => Number(part ?? 0));
-  const millis = Number((match[7] ?? '').padEnd(3, '0').slice(0, 3));
-  if (month < 1 || month > 12 || day < 1 || day > 31 || hour > 24 || minute > 59 || second > 60) return null;
-  const zone = match[8];
-  if (zone || settings.zone === 'utc') {
-    const offset = /^([+-])(\d\d):?(\d\d)$/.exec(zone ?? '');
-    const minutes = offset ? Number(`${offset[1]}1`) * (Number(offset[2]) * 60 + Number(offset[3])) : 0;
-    return Date.UTC(year, month - 1, day, hour, minute, second, millis) - minutes * 60e3;
-  }
-  return new Date(year, month - 1, day, hour, minute, second, millis).getTime();
+/** Returns why a range cannot be used as written, or nothing. @param {Range} range */
+export function faultOf(range) {
+  const moment = now();
+  const [from, to] = [parseTime(range.from, moment), parseTime(range.to, moment, true)];
+  if (from === null || to === null) return `“${from === null ? range.from : range.to}” is not a time`;
+  if (to <= 0 || from >= TIME_MAX) return 'Times must lie between 1970 and 2261';
+  return from < to ? '' : 'The end must be after the start';
 }
 
-/**
- * Parses the suffix of `now`: `-1h`, `-1d/d`, `/d`.
- *
- * @param {string} rest
- * @param {number} moment the value of `now`
- * @param {boolean} isEnd
- */
-function relative(rest, moment, isEnd) {
-  if (!/^(?:[+-]\d+[smhdwMy])*(?:\/[smhdwMy])?$/.test(rest)) return null;
-  const time = new Date(moment);
-  for (const [, sign, count, unit] of rest.matchAll(/([+-])(\d+)([smhdwMy])/g)) {
-    const by = Number(`${sign}${count}`);
-    if (unit === 'M') time.setMonth(time.getMonth() + by);
-    else if (unit === 'y') time.setFullYear(time.getFullYear() + by);
-    else time.setTime(time.getTime() + by * UNITS[/** @type {keyof typeof UNITS} */ (unit)]);
-  }
-  if (Number.isNaN(time.getTime())) return null;
-  const round = /\/(\w)$/.exec(rest)?.[1];
-  return round ? rounded(time, round, isEnd) : time.getTime();
-}
-
-/** Rounds `time` to the start or end of a unit. @param {Date} time @param {string} unit @param {boolean} isEnd */
-function rounded(time, unit, isEnd) {
-  const utc = settings.zone === 'utc';
-  const shift = utc ? 0 : time.getTimezoneOffset() * 60e3;
-  const local = new Date(time.getTime() - shift);
-  const parts = [
-    local.getUTCFullYear(),
-    local.getUTCMonth(),
-    local.getUTCDate(),
-    local.getUTCHours(),
-    local.getUTCMinutes(),
-    local.getUTCSeconds(),
-  ];
-  const kept = { y: 1, M: 2, w: 3, d: 3, h: 4, m: 5, s: 6 }[unit] ?? 6;
-  const begin = parts.map((part, i) => (i < kept ? part : i === 2 ? 1 : 0));
-  // Weeks begin on Mondays.
-  if (unit === 'w') begin[2] -= (local.getUTCDay() + 6) % 7;
-  if (isEnd) begin[kept - 1] += unit === 'w' ? 7 : 1;
-  const [year, month, day, hour, minute, second] = begin;
-  const at = utc
-    ? Date.UTC(year, month, day, hour, minute, second)
-    : new Date(year, month, day, hour, minute, second).getTime();
-  return isEnd ? at - 1 : at;
-}
-
-/** @param {Range} range @returns {Span} */
+/** Returns the times of a range, or the last hour if it has a fault. @param {Range} range @returns {Span} */
 export function resolve(range) {
   // Read the clock once for both ends, or an hour could be off by a millisecond.
   const moment = now();
-  const to = parseTime(range.to, moment, true) ?? moment;
-  const from = parseTime(range.from, moment) ?? to - UNITS.h;
-  return from < to ? { from, to } : { from: to, to: from + 1 };
+  if (faultOf(range)) return { from: moment - UNITS.h, to: moment };
+  const [from, to] = [parseTime(range.from, moment) ?? 0, parseTime(range.to, moment, true) ?? moment];
+  return { from: Math.max(0, from), to: Math.min(TIME_MAX, to) };
+}
+
+/** Returns the range that always resolves to `span`, in any zone. @param {Span} span @returns {Range} */
+export function fixed({ from, to }) {
+  // Fewer digits would be read as seconds.
+  const written = (/** @type {number} */ ms) => String(Math.max(0, ms)).padStart(13, '0');
+  return { from: written(Math.floor(from)), to: written(Math.ceil(to)) };
+}
+
+/** Returns the part of a span that has passed, such as that of *Today*. It is never empty. @param {Span} span @returns {Span} */
+export function elapsed({ from, to }) {
+  return { from, to: Math.min(to, Math.max(from + 1, now())) };
+}
+
+/** Returns the span to compare with: it ends at the start of `span`, and is as long as what has passed. @param {Span} span */
+export function before(span) {
+  const { from, to } = elapsed(span);
+  return { from: Math.max(0, 2 * from - to), to: from };
+}
+
+/**
+ * Returns the ends of the steps that lie wholly in what has passed of `span`. They are multiples of `step`, since the server
+ * would round other times, also into the future.
+ *
+ * @param {Span} span @param {number} step
+ */
+export function wholeSteps(span, step) {
+  const [first, last] = [Math.ceil(span.from / step) + 1, Math.floor(elapsed(span).to / step)];
+  return Array.from({ length: last - first + 1 }, (_, at) => (first + at) * step);
+}
+
+/** Returns the times of `part` that lie in `span`. @param {Span} part @param {Span} span @returns {Span} */
+export function clipped(part, span) {
+  return { from: Math.max(part.from, span.from), to: Math.min(part.to, span.to) };
+}
+
+/** Returns the share of a step that lies in what has passed of `span`. @param {Span} step @param {Span} span */
+export function shareWithin(step, span) {
+  const { from, to } = clipped(step, elapsed(span));
+  return Math.max(0, to - from) / (step.to - step.from);
+}
+
+/** Formats the times of a step within `span`, and says if that is only a part of it. @param {Span} step @param {Span} span */
+export function describePart(step, span) {
+  const share = shareWithin(step, span);
+  if (share === 0) return `${writeSpan(step)}, still to come`;
+  return writeSpan(clipped(step, elapsed(span))) + (share < 1 ? ', part of a step' : '');
 }
 
 /** Describes a range as `Last 15 minutes` or by its two ends. @param {Range} range */
 export function describe(range) {
+  if (faultOf(range)) return 'Last 1 hour';
   const match = /^now-(\d+)([smhdwMy])$/.exec(range.from);
   if (match && range.to === 'now') {
     const [, count, unit] = match;
@@ -141,12 +115,6 @@ export function writeTime(ms) {
   const text = zoned(ms).toISOString();
   const seconds = text.endsWith(':00.000Z') ? 16 : text.endsWith('.000Z') ? 19 : 23;
   return text.slice(0, seconds).replace('T', ' ');
-}
-
-/** Returns a date shifted so that its UTC fields show the chosen zone. @param {number} ms */
-function zoned(ms) {
-  const bounded = Math.max(-8.64e15, Math.min(8.64e15, ms));
-  return new Date(settings.zone === 'utc' ? bounded : bounded - new Date(bounded).getTimezoneOffset() * 60e3);
 }
 
 /** Formats the time of a line, with the date unless it is today, and the year unless it is this one. @param {number} ms */
@@ -188,12 +156,8 @@ export function ticks(span, most) {
 export function roundTimes({ from, to }, step) {
   const shift = zoned(from).getTime() - from;
   // Short steps keep their length when the clock changes, so that an hour that comes twice has its own.
-  const instant = (/** @type {number} */ shown) =>
-    step <= UNITS.h || settings.zone === 'utc'
-      ? shown - shift
-      : new Date(new Date(shown).toISOString().slice(0, -1)).getTime();
-  const monday = step % UNITS.w === 0 ? 4 * UNITS.d : 0;
-  let shown = Math.floor((from + shift - monday) / step) * step + monday;
+  const instant = (/** @type {number} */ shown) => (step <= UNITS.h ? shown - shift : unzoned(shown));
+  let shown = floorShown(from + shift, step);
   if (instant(shown) > from) shown -= step;
   const times = [instant(shown)];
   while (times[times.length - 1] < to) {

@@ -5,7 +5,7 @@ import { count, percent, several } from '../charts/numbers.js';
 import { withStage } from '../query/logql.js';
 import { isPlain, term, withTerm } from '../query/words.js';
 import { announce, el, overBar, show, table } from '../shell/dom.js';
-import { writeSpan } from '../time/time.js';
+import { before, writeSpan } from '../time/time.js';
 
 /** @typedef {import('../time/time.js').Span} Span */
 /**
@@ -134,7 +134,7 @@ function sideOf(baseline, span) {
     return { parameters: { against: 'services' }, heading: 'Share of the others', describe };
   }
   const isBefore = baseline === 'before';
-  const [from, to] = isBefore ? [2 * span.from - span.to, span.from] : baseline.split('-').map(Number);
+  const [from, to] = isBefore ? [before(span).from, span.from] : baseline.split('-').map(Number);
   const where = isBefore ? `of this search in the time before, ${writeSpan({ from, to })}` : 'in the rest of the chart';
   return {
     parameters: { baseline_start: nanos(Math.max(0, from)), baseline_end: nanos(to) },

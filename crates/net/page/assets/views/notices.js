@@ -4,6 +4,7 @@ import { ask } from '../api/api.js';
 import { copy, el } from '../shell/dom.js';
 import { parts } from '../shell/frame.js';
 import { settings } from '../shell/settings.js';
+import { writeTime } from '../time/time.js';
 
 /** @typedef {{ kind: string, text: string, remedy: string }} Notice */
 
@@ -56,4 +57,15 @@ export async function warnOfRetention(signal) {
 export function command(title, text, explanation) {
   const button = el('button', { onclick: () => copy(button, text) }, 'Copy');
   return el('div', { class: 'command' }, el('h3', null, title), explanation, el('pre', { tabindex: 0 }, text), button);
+}
+
+/** Returns how far back lines reach if that is after the start of `span`, or else nothing. @param {import('../time/time.js').Span} span @param {AbortSignal} signal */
+export async function reach(span, signal) {
+  const { oldest } = (await ask('loki/api/v1/usage', { start: 0, end: 0 }, signal)).data;
+  return oldest * 1000 > span.from ? reachText(oldest) : '';
+}
+
+/** @param {number | null} oldest */
+export function reachText(oldest) {
+  return oldest === null ? '' : `Stored lines reach back to ${writeTime(oldest * 1000)}.`;
 }

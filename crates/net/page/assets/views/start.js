@@ -10,15 +10,18 @@ import { dayUpTo } from '../lines/reasons.js';
 import { quote } from '../query/logql.js';
 import { el, show } from '../shell/dom.js';
 import { reveal } from '../shell/frame.js';
+import { usageLink } from '../shell/more.js';
 import { settings } from '../shell/settings.js';
 import { now } from '../time/now.js';
 import { writeTime } from '../time/time.js';
 import { address, command, lokiNotices, shellWord, skaldctl } from './notices.js';
 import { failingServices, firingAlerts } from './trouble.js';
-import { usageLink } from './usage.js';
 
 /** Interval for polling an empty server. */
 const LOOK_MS = 2000;
+
+/** Number of a label's values that are listed. */
+const VALUES_MAX = 200;
 
 /** @typedef {import('../time/time.js').Span} Span */
 
@@ -41,24 +44,27 @@ export async function start(root, span, actions, signal) {
   const saved = savedSearches(actions.range, actions.go, signal);
   const alerts = firingAlerts(signal);
   if (!names.length) return nothing(root, span, [alerts, saved, ...findings], actions, signal);
-  const failing = names.includes('service_name') && failingServices(span, actions.run, signal);
+  const failing = names.includes('service_name') && failingServices(span, names, actions.go, signal);
   const order = ['service_name', 'app', 'namespace', 'job', 'host', 'env', 'container', 'level'];
-  const place = (/** @type {string} */ name) => (order.includes(name) ? order.indexOf(name) : order.length);
-  names.sort((a, b) => place(a) - place(b) || a.localeCompare(b));
+  const rank = (/** @type {string} */ name) => (order.includes(name) ? order.indexOf(name) : order.length);
+  names.sort((a, b) => rank(a) - rank(b) || a.localeCompare(b));
   const list = el('div', { class: 'volumes' });
   const tabs = names.map((name) =>
-    el('button', { 'aria-pressed': false, onclick: () => choose(name) }, name === 'service_name' ? 'Services' : name),
+    el('button', { onclick: () => choose(name).catch(() => {}) }, name === 'service_name' ? 'Services' : name),
   );
 
   /** @param {string} name */
   async function choose(name) {
     for (const [at, tab] of tabs.entries()) tab.setAttribute('aria-pressed', String(names[at] === name));
     const query = `{${name}=~".+"}`;
-    const answer = await ask(
-      'loki/api/v1/index/volume',
-      { query, targetLabels: name, limit: 200, ...within(span) },
-      signal,
-    );
+    // Each tab has its own place, so that a late answer cannot fill that of another.
+    const place = el('div', null, el('p', { class: 'quiet' }, 'Looking for values …'));
+    show(list, place);
+    const parameters = { query, targetLabels: name, limit: VALUES_MAX, ...within(span) };
+    const answer = await ask('loki/api/v1/index/volume', parameters, signal).catch((error) => {
+      show(place, el('p', { class: 'problem' }, `Values of ${name}: ${error.message}`));
+      throw error;
+    });
     /** @type {{ value: string, size: number }[]} */
     const found = answer.data.result.map(
       (/** @type {{ metric: Record<string, string>, value: [number, string] }} */ { metric, value }) => ({
@@ -84,11 +90,12 @@ export async function start(root, span, actions, signal) {
       );
     });
     show(
-      list,
+      place,
       el('ul', null, ...rows),
       el(
         'p',
         { class: 'quiet' },
+        found.length === VALUES_MAX && 'The largest ',
         `${several(found.length, 'value')} of ${name}, by the size of their lines in this time range`,
       ),
     );
@@ -98,7 +105,6 @@ export async function start(root, span, actions, signal) {
   const services = await choose(names[0]).catch((error) => {
     // Without a tenant or a server, the page has its own remedies.
     if (signal.aborted || ![400, 429, 500, 504].includes(error.status)) throw error;
-    show(list, el('p', { class: 'problem' }, error.message));
     return [];
   });
   // The line that the banner and this page suggest must not take the example away.

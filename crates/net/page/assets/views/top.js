@@ -43,7 +43,8 @@ export async function topValues(title, query, name, span, filter, traits = {}) {
     const listed = top.reduce((sum, { lines }) => sum + lines, 0);
     const total = (await countLines(having, span, signal))[0]?.lines ?? 0;
     const rows = top.map(({ value, lines }) => [
-      el('code', null, plain(value)),
+      // Spaces or colour codes alone would look like no value.
+      el('code', null, plain(value).trim() ? plain(value) : JSON.stringify(value)),
       count(lines),
       overBar(lines / total, `${((100 * lines) / total).toFixed(1)}%`),
       el('span', { class: 'do' }, button(value, true), button(value, false)),

@@ -1,20 +1,20 @@
 // What is wrong now, for the start page: firing alerts, and the services with the most errors.
 
 import { LINK } from '../alerts/rules.js';
-import { ask, nanos } from '../api/api.js';
+import { ask } from '../api/api.js';
+import { countIndexedTrends, countLines } from '../api/counts.js';
 import { count } from '../charts/numbers.js';
-import { BARS, sparkline } from '../charts/trend.js';
-import { quote } from '../query/logql.js';
+import { BARS, change, sparkline } from '../charts/trend.js';
+import { errorFilter } from '../lines/levels.js';
+import { escaped, quote } from '../query/logql.js';
 import { el, show, table } from '../shell/dom.js';
-import { duration, writeTime } from '../time/time.js';
+import { before, fixed, writeTime } from '../time/time.js';
 
 /** @typedef {import('../time/time.js').Span} Span */
 
 const MINUTE_MS = 60e3;
 const ALERTS_MAX = 5;
 const SERVICES_MAX = 8;
-
-const ERRORS = '| detected_level=~"error|critical|fatal"';
 
 /** Returns the list, whose content follows. It stays empty without a ruler, or without the permission to read rules. @param {AbortSignal} signal */
 export function firingAlerts(signal) {
@@ -38,70 +38,52 @@ export function firingAlerts(signal) {
   return root;
 }
 
-/** Returns the table, whose content follows. @param {Span} span @param {(query: string) => void} run @param {AbortSignal} signal */
-export function failingServices(span, run, signal) {
+/**
+ * Returns the table, whose content follows.
+ *
+ * @param {Span} span @param {string[]} labels the names of all stream labels
+ * @param {(change: Partial<import('../query/state.js').State>) => void} go @param {AbortSignal} signal
+ */
+export function failingServices(span, labels, go, signal) {
   const root = el('div', { id: 'failing', class: 'totals' });
-  // The stored counts by service and level answer only for whole minutes.
-  const to = Math.ceil(span.to / MINUTE_MS) * MINUTE_MS;
-  const length = to - Math.floor(span.from / MINUTE_MS) * MINUTE_MS;
-  const step = Math.ceil(length / BARS / MINUTE_MS) * MINUTE_MS;
-  const errors = (/** @type {string} */ services, /** @type {number} */ window) =>
-    `sum by (service_name) (count_over_time({service_name=~${quote(services)}} ${ERRORS} [${duration(window)}]))`;
-  /** @returns {Promise<{ metric: Record<string, string>, value: [number, string], values: [number, string][] }[]>} */
-  const result = async (/** @type {string} */ path, /** @type {import('../api/api.js').Parameters} */ parameters) =>
-    (await ask(`loki/api/v1/${path}`, parameters, signal)).data.result;
+  const errors = (/** @type {string} */ matcher) => `{service_name${matcher}} ${errorFilter(labels.includes('level'))}`;
+  // The server takes the whole minutes of such a count from the index, and reads only its two edges.
+  const rank = (/** @type {string} */ query, /** @type {Span} */ times) =>
+    countLines(query, times, signal, 'service_name', SERVICES_MAX);
 
   const fill = async () => {
-    const top = await result('query', { query: `topk(${SERVICES_MAX}, ${errors('.+', length)})`, time: nanos(to) });
+    const top = await rank(errors('=~".+"'), span);
     if (!top.length) return show(root, el('p', { class: 'quiet' }, 'No service has errors in this time range.'));
-    top.sort((a, b) => Number(b.value[1]) - Number(a.value[1]));
-    const rows = top.map(({ metric: { service_name: name }, value }) => [
-      el('button', { class: 'plain', onclick: () => run(`{service_name=${quote(name)}} ${ERRORS}`) }, name),
-      count(Number(value[1])),
-      el('span'),
-      el('span'),
-    ]);
+    const [changes, trends] = [top.map(() => el('span')), top.map(() => el('span'))];
+    const rows = top.map(({ value: name, lines }, at) => {
+      // The times are fixed, or the search would find other lines a moment later.
+      const onclick = () => go({ query: errors(`=${quote(name)}`), ...fixed(span) });
+      return [el('button', { class: 'plain', onclick }, name), count(lines), changes[at], trends[at]];
+    });
     show(root, el('h2', null, 'Services with errors'), table(['Service', 'Errors', 'Change', 'Over time'], rows));
 
-    const leading = top.map(({ metric }) => metric.service_name.replace(/[\\.+*?()|[\]{}^$]/g, '\\$&')).join('|');
-    const steps = { start: nanos(to - length + step), end: nanos(to + step - 1), step: step / 1000 };
+    const leading = errors(`=~${quote(top.map(({ value }) => escaped(value)).join('|'))}`);
+    const compare = async () => {
+      const earlier = await rank(leading, before(span));
+      for (const [at, { value, lines }] of top.entries())
+        show(changes[at], change(earlier.find((old) => old.value === value)?.lines ?? 0, lines));
+    };
+    const draw = async () => {
+      const bars = await countIndexedTrends(leading, 'service_name', span, BARS, signal);
+      for (const [at, { value }] of top.entries()) {
+        const own = bars.map((bar) => ({ ...bar, total: bar.parts.get(value) ?? 0 }));
+        show(trends[at], sparkline(own, span, 'error'));
+      }
+    };
     // Either may exceed the tenant's limits, and the ranking is of use without them.
-    const [before, trends] = await Promise.all([
-      result('query', { query: errors(leading, length), time: nanos(to - length) }).catch(() => null),
-      result('query_range', { query: errors(leading, step), ...steps }).catch(() => []),
-    ]);
-    for (const [at, { metric, value }] of top.entries()) {
-      const isOwn = (/** @type {typeof top[0]} */ series) => series.metric.service_name === metric.service_name;
-      const [, , change, trend] = rows[at];
-      if (before)
-        show(
-          /** @type {HTMLElement} */ (change),
-          changeOf(Number(value[1]), Number(before.find(isOwn)?.value[1] ?? 0)),
-        );
-      const points = (trends.find(isOwn)?.values ?? []).map(([time, lines]) => ({
-        from: time * 1000 - step,
-        total: Number(lines),
-      }));
-      show(/** @type {HTMLElement} */ (trend), sparkline(points, { from: to - length, to }, 'error'));
-    }
+    compare().catch((error) => root.append(failure('Change', error)));
+    draw().catch((error) => root.append(failure('Over time', error)));
   };
   fill().catch((error) => !signal.aborted && show(root, failure('Errors by service', error)));
   return root;
 }
 
-/** @param {number} now @param {number} before */
-function changeOf(now, before) {
-  const title = `${count(before)} in the time before`;
-  const percent = Math.round((100 * (now - before)) / before);
-  const text = !before
-    ? 'new'
-    : now >= 3 * before
-      ? `×${count(Math.round(now / before))}`
-      : `${percent < 0 ? '−' : '+'}${Math.abs(percent)}%`;
-  return el('span', { title, class: now >= 1.5 * before ? 'rising' : 'quiet' }, text);
-}
-
 /** @param {string} subject @param {Error} error */
 function failure(subject, error) {
-  return el('p', { class: 'quiet' }, `${subject}: ${error.message}`);
+  return el('p', { class: 'problem' }, `${subject}: ${error.message}`);
 }
