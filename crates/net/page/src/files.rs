@@ -12,6 +12,8 @@ pub(crate) const ON_DEMAND: &[&str] = &[
     "lines/live.js",
     "lines/surround.js",
     "query/hints.js",
+    "views/patterns.js",
+    "views/usage.js",
 ];
 
 macro_rules! files {
@@ -30,11 +32,13 @@ files![
     "api/pager.js",
     "api/position.js",
     "api/query.js",
+    "api/series.js",
     "api/slices.js",
     "api/tail.js",
     "api/transports.js",
     "charts/axis.js",
     "charts/chart.js",
+    "charts/colours.js",
     "charts/metric.js",
     "charts/numbers.js",
     "charts/plot.js",
@@ -87,6 +91,7 @@ files![
     "style/small.css",
     "theme.js",
     "time/now.js",
+    "time/parse.js",
     "time/range.js",
     "time/time.js",
     "views/contrast.js",

@@ -192,7 +192,8 @@ export class List {
       if (!row) {
         row = this.row(line, at);
         this.rows.set(line, row);
-        if (settings.wrap || this.open.has(line)) this.resized.observe(row);
+        // In a narrow window, the cells of a table wrap.
+        if (settings.wrap || this.columns.length || this.open.has(line)) this.resized.observe(row);
       }
       if (row === place) place = place.nextElementSibling;
       else this.root.insertBefore(row, place);

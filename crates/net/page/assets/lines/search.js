@@ -8,8 +8,8 @@ import { hasStage, picker, quote, withStage } from '../query/logql.js';
 import { filtersIn, having, levelFilter, selectable, valueFilter } from '../query/refine.js';
 import { announce, el, show } from '../shell/dom.js';
 import { notify, parts, reveal } from '../shell/frame.js';
+import { reach } from '../views/notices.js';
 import { sidebar } from '../views/sidebar.js';
-import { reach } from '../views/usage.js';
 import { fieldName, fieldValue, mostFrequent } from './fields.js';
 import { hasId, isMatch, onlyNew } from './lines.js';
 import { Progress } from './progress.js';
@@ -46,6 +46,8 @@ export class Search {
     this.direction = 'backward';
     /** Total number of lines counted for the chart, or null while pending. @type {number | null} */
     this.total = null;
+    /** Precedes a total that is approximate. */
+    this.about = '';
     this.took = '';
     this.pager = new Pager('', this.span, this.direction);
     this.progress = new Progress(this.signal);
@@ -81,8 +83,8 @@ export class Search {
       // Reserve the chart's space while the counts are pending.
       reveal(state.view === 'patterns' ? 'patterns' : 'lines', found.length > 0);
       if (counted) this.chart.set(counted);
-      else this.chart.clear();
-      show(parts.levels, el('span', { class: 'quiet' }, 'Counting …'));
+      else this.chart.say('Counting …');
+      show(parts.levels);
       show(parts.fields);
       this.list.set(found, text);
       isShown = true;
@@ -158,6 +160,7 @@ export class Search {
       const counts = await levels;
       if (signal.aborted) return;
       this.total = counts.total;
+      this.about = counts.about;
       parts.chart.hidden = counts.total === 0;
       this.summarize();
       if (split) return await this.drawValues(counts, split);
@@ -166,9 +169,7 @@ export class Search {
     } catch (error) {
       if (signal.aborted) return;
       // The lines are useful without the chart.
-      parts.chart.hidden = true;
-      const reason = `The lines could not be counted: ${/** @type {Error} */ (error).message}`;
-      show(parts.levels, el('span', { class: 'problem', role: 'alert' }, reason));
+      this.chart.say(`The lines could not be counted: ${/** @type {Error} */ (error).message}`, 'problem');
     }
   }
 
@@ -181,7 +182,7 @@ export class Search {
       return el(
         'button',
         { class: colour, 'aria-pressed': isAlone, disabled: !filter, onclick },
-        `${name} ${short(lines)}`,
+        `${name} ${counts.about}${short(lines)}`,
       );
     });
     show(parts.levels, ...buttons);
@@ -201,7 +202,7 @@ export class Search {
     this.chart.set(counts);
     const buttons = counts.parts.map(({ name: title, colour, lines, values: [value] }) => {
       const onclick = () => this.actions.addStages(valueFilter(field, value, true));
-      const text = [el('span', null, title), ` (${short(lines)})`];
+      const text = [el('span', null, title), ` (${counts.about}${short(lines)})`];
       return el('button', { class: colour, title, disabled: value === undefined, onclick }, ...text);
     });
     const isAbsent = counts.parts.every(({ values }) => !values.length);
@@ -249,7 +250,8 @@ export class Search {
         ? 'Oldest'
         : 'Newest';
     const part = isPart ? `${which} ${total > shown ? `${count(shown)} of ` : ''}` : '';
-    parts.summary.textContent = `${shown ? part + several(total, 'line') : `No lines${this.pager.hasMore ? ' so far' : ''}`} · ${this.took}`;
+    const about = total > shown ? this.about : '';
+    parts.summary.textContent = `${shown ? part + about + several(total, 'line') : `No lines${this.pager.hasMore ? ' so far' : ''}`} · ${this.took}`;
     const last = isAll ? `No ${this.beyond()} lines in this time range.` : '';
     parts.end.textContent = shown || this.pager.hasMore ? last : 'No lines match.';
   }

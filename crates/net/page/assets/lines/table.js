@@ -17,9 +17,6 @@ const SAMPLE = 200;
 const SUGGESTED_MAX = 6;
 const WIDTH_MAX = 60;
 
-/** The characters that are twice as wide as a digit. */
-const WIDE = /[\p{sc=Hangul}\p{scx=Han}\p{scx=Hiragana}\p{scx=Katakana}\uff01-\uff60]/gu;
-
 /** @param {Line} line @param {string} name */
 function cellText(line, name) {
   return name === LINE ? line.text : fieldValue(line, name === columnOf(LINE) ? LINE : name);
@@ -28,6 +25,12 @@ function cellText(line, name) {
 /** Returns the column of a field. One that is named like the column of the whole line gets a suffix. @param {string} name */
 export function columnOf(name) {
   return name === LINE ? `${LINE}_extracted` : name;
+}
+
+/** Returns the number of characters that a text is wide. Those of East Asia and emoji take two. @param {string} text */
+function widthOf(text) {
+  const start = text.slice(0, WIDTH_MAX);
+  return start.length + (start.match(/[\u1100-\u115f\u2e80-\ud7a3\uf900-\ufaff\uff00-\uff60]/g)?.length ?? 0);
 }
 
 /** Gives each column the width that most of its values need. @param {string[]} names @param {Line[]} lines @returns {Column[]} */
@@ -39,12 +42,6 @@ export function measured(names, lines) {
     // The head also has a button.
     return { name, width: Math.min(WIDTH_MAX, Math.max(widthOf(name) + 3, most + 1)) };
   });
-}
-
-/** Returns the room that a text takes, in digits. @param {string} text */
-function widthOf(text) {
-  const start = text.slice(0, WIDTH_MAX);
-  return start.length + (start.match(WIDE)?.length ?? 0);
 }
 
 /** @param {HTMLElement} cell @param {Column} column */

@@ -4,8 +4,9 @@
 // user runs it or opens another search.
 
 import { rules } from '../alerts/rules.js';
-import { ApiError, nanos } from '../api/api.js';
-import { POINTS_MAX, query, sent } from '../api/query.js';
+import { ApiError } from '../api/api.js';
+import { sent } from '../api/query.js';
+import { measure } from '../api/series.js';
 import { Chart } from '../charts/chart.js';
 import { Metric } from '../charts/metric.js';
 import { count } from '../charts/numbers.js';
@@ -18,21 +19,19 @@ import { suggested } from '../lines/table.js';
 import { actionsOf } from '../query/actions.js';
 import { Editor } from '../query/editor.js';
 import { Filters } from '../query/filters.js';
-import { findsLines, groupedBy, isCount, isTotal, needsWholeRange } from '../query/logql.js';
+import { findsLines, groupedBy, needsWholeRange } from '../query/logql.js';
 import { record } from '../query/recent.js';
 import { withFilters } from '../query/refine.js';
 import { columnsOf, read, write } from '../query/state.js';
 import { isPlain, isSearch, toLogQL } from '../query/words.js';
 import { now } from '../time/now.js';
 import { learnLimit } from '../time/range.js';
-import { resolve, stepFor } from '../time/time.js';
+import { faultOf, fixed, resolve } from '../time/time.js';
 import { Contrast } from '../views/contrast.js';
 import { warnOfRetention } from '../views/notices.js';
-import { patterns } from '../views/patterns.js';
 import { start } from '../views/start.js';
-import { usage } from '../views/usage.js';
 import { announce, el, show } from './dom.js';
-import { clearWarnings, notify, parts, refresh, reveal } from './frame.js';
+import { clearWarnings, notify, parts, refresh, reveal, warn } from './frame.js';
 import { closePopups } from './popup.js';
 import { choose, settings } from './settings.js';
 import { askForTenant, isAboutTenant } from './tenants.js';
@@ -175,9 +174,9 @@ export class Page {
   }
 
   /** @param {Span} part @param {string} [baseline] */
-  narrow({ from, to }, baseline = '') {
+  narrow(part, baseline = '') {
     const wider = history.state?.wider ?? { from: this.state.from, to: this.state.to };
-    this.go({ from: String(from), to: String(to), baseline }, { wider });
+    this.go({ ...fixed(part), baseline }, { wider });
   }
 
   /** @param {string[]} names */
@@ -210,8 +209,7 @@ export class Page {
 
   /** Returns a link to the result, with fixed times. @param {Partial<State>} [change] */
   link(change) {
-    const { from, to } = this.shownSpan();
-    const times = { from: String(Math.floor(from)), to: String(Math.ceil(to)) };
+    const times = fixed(this.shownSpan());
     // Live mode has the newest line first, whatever the order is.
     const order = this.state.live ? '' : this.state.order;
     return location.origin + write({ ...this.state, live: false, refresh: '', order, ...times, ...change });
@@ -220,7 +218,7 @@ export class Page {
   /** @param {import('../lines/lines.js').Line} line */
   linkTo(line) {
     // A range that ends just after the line has it among the first, unless the query then finds other lines.
-    const end = needsWholeRange(this.logql) ? {} : { to: String(line.ms + 1) };
+    const end = needsWholeRange(this.logql) ? {} : { to: fixed({ from: line.ms, to: line.ms + 1 }).to };
     return this.link({ ...end, order: '', baseline: '', line: idOf(line) });
   }
 
@@ -245,6 +243,7 @@ export class Page {
     this.drawControls();
     notify();
     clearWarnings();
+    if (faultOf(this.state)) warn(`${faultOf(this.state)}, so this is the last hour`);
     document.title = text ? `${text} · Skald` : 'Skald';
     // Keep the old result until the new one arrives, to avoid flicker.
     parts.progress.hidden = false;
@@ -280,7 +279,7 @@ export class Page {
     this.contrast.hide();
     parts.became.hidden ||= this.shownKey !== this.searchKey();
     if (state.view === 'rules') return rules(parts.rules, again, signal);
-    if (state.view === 'usage') return usage(parts.usage, state, span, go, signal);
+    if (state.view === 'usage') return (await import('../views/usage.js')).usage(parts.usage, state, span, go, signal);
     if (!text)
       return start(parts.start, span, { range: state, run: (query) => go({ query }), go, again, shown }, signal);
     const translating = this.translate(text, signal);
@@ -300,7 +299,8 @@ export class Page {
       this.contrast.set(this.sent(), span, list.lines.length ? state.baseline : '', signal);
     });
     if (!list.lines.length && text.startsWith('|')) this.hint(0, signal);
-    if (state.view === 'patterns') await patterns(parts.patterns, logql, span, this.actions, signal);
+    if (state.view === 'patterns')
+      await (await import('../views/patterns.js')).patterns(parts.patterns, logql, span, this.actions, signal);
   }
 
   /** Returns the LogQL of the text with its added filters, and shows it if it differs. @param {string} text @param {AbortSignal} signal */
@@ -322,17 +322,11 @@ export class Page {
   async calculate(text, signal) {
     const { span, state, metric } = this;
     const begun = performance.now();
-    const step = stepFor(span, POINTS_MAX);
-    // Align steps to the end of the range. A last point that covers less time would look like a drop.
-    const from = span.to - Math.max(1, Math.floor((span.to - span.from) / step)) * step;
-    const steps = { start: nanos(from + step), end: nanos(span.to), step: step / 1000 };
-    const parameters = { ...(isTotal(text) ? { time: steps.end } : steps), explain: true };
-    const { result, took, explanation } = await query(text, span, parameters, signal);
+    const { result, measured, took, explanation } = await measure(text, span, signal);
     this.explanation = explanation;
     reveal('metric');
     const view = state.view === 'bars' || state.view === 'table' ? state.view : 'lines';
-    if (isTotal(text)) metric.setTotals(result);
-    else metric.set(result, { from, to: span.to }, step, view, isCount(text));
+    metric.set(measured, view);
     const isAbsent = (/** @type {string} */ name) => result.every((series) => !series.metric[name]);
     const isOdd = !result.length || groupedBy(text).some(isAbsent);
     show(parts.why, isOdd && reasons(text, span, performance.now() - begun, signal));
