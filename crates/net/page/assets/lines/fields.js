@@ -64,8 +64,8 @@ export function mostFrequent(texts) {
 export function elementsIn(lines, name) {
   const elements = lines.flatMap((line) => {
     const own = line.fields.filter(([other]) => other === name);
-    // The parser `json` does not enter arrays, nor the line that Docker wraps.
-    const isInArray = own[0]?.[2] === 'fields' && /^\{(?!"log":)/.test(line.text);
+    // The parser `json` does not enter arrays, nor the line that Docker wraps, and it loses names beyond ASCII.
+    const isInArray = own[0]?.[2] === 'fields' && !isBeyondAscii(name) && /^\{(?!"log":)/.test(line.text);
     return own.length > 1 || isInArray ? own.map(([, value]) => value) : [];
   });
   return mostFrequent(elements).filter(Boolean);

@@ -1,4 +1,4 @@
-// Guesses what a query with a common mistake has meant. The server's errors are Loki's, and only name a token.
+// Guesses what a query with a common mistake has meant. Most of the server's errors only name a token.
 
 import { ALL_STREAMS, findsLines, quote, tokens, unquote } from './logql.js';
 
@@ -65,7 +65,8 @@ function unquoted(query, offset) {
   if (!found || !/[=~]\s*$/.test(query.slice(0, offset))) return null;
   const value = quote(found.replace(/^'(.*)'$/, '$1'));
   const part = { start: offset, end: offset + found.length };
-  return { text: 'A value needs double quotes.', query: replaced(query, part, value) };
+  // The server's error says why.
+  return { text: '', query: replaced(query, part, value) };
 }
 
 /** `{user_id}` @param {string} query */
