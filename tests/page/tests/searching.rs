@@ -108,7 +108,7 @@ async fn access_logs_and_coloured_lines_have_fields() -> Result<()> {
         browser.shows("#summary", "1 line ").await?;
         browser.shows("#lines .text", line).await?;
     }
-    browser.search("{app=`worker`}").await?;
+    browser.click(".chip.added button", "×").await?;
     browser.shows("#summary", "2 lines").await?;
     browser.click("#views button", "Patterns").await?;
     browser.shows("#patterns td", "worker").await?;
