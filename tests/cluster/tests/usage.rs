@@ -11,9 +11,9 @@ use crate::{
 
 const USAGE: &str = "/loki/api/v1/usage";
 
-/// The text of a line, and its size with the detected level.
+/// The text of a line. The level that Skald adds does not count as received.
 const TEXT: &str = "level=info it's ${PATH}";
-const LINE_BYTES: usize = TEXT.len() + "detected_level".len() + "info".len();
+const LINE_BYTES: usize = TEXT.len();
 
 /// The bytes of one `kind` for each team, largest team first.
 async fn by_team(client: &Client, kind: &str) -> Result<Vec<usize>> {

@@ -55,9 +55,11 @@ pub(crate) struct Admitted {
     pub(crate) lines: u64,
     /// Accepted bytes of lines and metadata, as the limits count them.
     pub(crate) bytes: u64,
-    /// The part of `bytes` in each stream.
+    /// `bytes` without the levels that were added, which no sender is charged for.
+    pub(crate) received_bytes: u64,
+    /// The part of `received_bytes` in each stream.
     pub(crate) stream_bytes: Vec<(Labels, u64)>,
-    /// The part of `bytes` that is metadata.
+    /// The part of `received_bytes` that is metadata.
     pub(crate) metadata_bytes: u64,
     /// Number of accepted entries with a demoted label.
     pub(crate) demoted_lines: u64,
@@ -168,7 +170,7 @@ impl Admission<'_> {
         };
         buffers.shards.resize_with(shards.max(buffers.shards.len()), StreamBatchBuilder::default);
         let mut moved = timestamps.of_stream(position).peekable();
-        let bytes_before = self.out.bytes;
+        let (bytes_before, received_before) = (self.out.bytes, self.out.received_bytes);
         let bytes_max = admitted_bytes_max(limits);
         let mut batch_end = bytes_before + BATCH_BYTES_MAX;
         for (index, entry) in stream.entries.iter().enumerate() {
@@ -205,7 +207,9 @@ impl Admission<'_> {
                 }
             }
             self.out.lines += 1;
-            self.out.metadata_bytes += metadata_bytes;
+            let level_bytes = level.map_or(0, |(name, value)| (name.len() + value.len()) as u64);
+            self.out.metadata_bytes += metadata_bytes - level_bytes;
+            self.out.received_bytes += checked.line.len() as u64 + metadata_bytes - level_bytes;
             self.out.bytes += checked.line.len() as u64 + metadata_bytes;
             if self.out.bytes >= batch_end {
                 self.add_all(labels, &mut buffers.shards);
@@ -213,7 +217,7 @@ impl Admission<'_> {
             }
         }
         self.add_all(labels, &mut buffers.shards);
-        self.out.stream_bytes.push((labels.clone(), self.out.bytes - bytes_before));
+        self.out.stream_bytes.push((labels.clone(), self.out.received_bytes - received_before));
         if is_backlog {
             self.out.backlog_bytes += self.out.bytes - bytes_before;
             self.out.backlog_id = self.out.backlog_id.wrapping_add(labels.hash64() ^ newest.as_nanos().cast_unsigned());
@@ -331,6 +335,18 @@ mod tests {
         assert_eq!(number, NOW.as_nanos() as u64);
         assert_eq!(batches.len(), 1);
         assert_eq!(batches[0].batch.labels().to_string(), r#"{app="a", service_name="a"}"#);
+    }
+
+    #[test]
+    fn only_a_level_that_was_sent_counts_as_received() {
+        let mut sent = stream("b", &["12345"]);
+        sent.metadata.push((Cow::Borrowed(DETECTED_LEVEL), Cow::Borrowed("warn")));
+        sent.entries[0].metadata = 0..1;
+        let admitted = run(vec![stream("a", &["0123456789", "ERROR"]), sent], &Limits::default());
+        assert_eq!(Vec::from_iter(admitted.stream_bytes.iter().map(|(_, bytes)| *bytes)), [15, 5 + 18]);
+        assert_eq!((admitted.received_bytes, admitted.metadata_bytes), (38, 18));
+        let added = 2 * DETECTED_LEVEL.len() + "unknown".len() + "error".len();
+        assert_eq!(admitted.bytes, 38 + added as u64);
     }
 
     #[test]

@@ -169,7 +169,7 @@ impl Metrics {
     /// Counts the accepted part of a push.
     pub(crate) fn admitted(&self, tenant: &TenantId, admitted: &Admitted) {
         let labels = TenantLabels { tenant: tenant.to_string() };
-        self.bytes.get_or_create(&labels).inc_by(admitted.bytes);
+        self.bytes.get_or_create(&labels).inc_by(admitted.received_bytes);
         self.metadata_bytes.get_or_create(&labels).inc_by(admitted.metadata_bytes);
         self.lines.get_or_create(&labels).inc_by(admitted.lines);
         if admitted.demoted_lines > 0 {
