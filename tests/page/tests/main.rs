@@ -16,5 +16,6 @@ mod returning;
 mod rules;
 mod searching;
 mod tables;
+mod times;
 mod trouble;
 mod users;

@@ -11,6 +11,7 @@ import { POINTS_MAX, query } from './query.js';
  * @property {string} query
  * @property {{ name: string, points: Map<number, number> }[]} series a point stands for the step that ends at its time
  * @property {Span} span the times that the points cover
+ * @property {number} end that of the range, or the present
  * @property {number} step
  * @property {boolean} isTotal whether each series has one value, for the whole range
  * @property {boolean} isCount whether the values count lines or bytes, and can be added
@@ -39,5 +40,5 @@ export async function measure(text, range, signal) {
     const labels = Object.entries(metric).map(([label, value]) => `${label}="${value}"`);
     return { name: labels.join(', ') || 'value', points };
   });
-  return { ...answer, measured: /** @type {Measured} */ ({ ...form, series, span }) };
+  return { ...answer, measured: /** @type {Measured} */ ({ ...form, series, span, end: past.to }) };
 }

@@ -14,6 +14,9 @@ import { extent, plot } from './plot.js';
 /** Maximum number of series drawn. More would be unreadable, and the table lists all. */
 const DRAWN_MAX = 50;
 
+/** The time after the last whole step from which it is offered as a range of its own. */
+const REST_MIN_MS = 60e3;
+
 const VIEWS = /** @type {const} */ (['lines', 'bars', 'table']);
 
 /** Orders numbers from the largest, and those of a series without points last. @param {number} a @param {number} b */
@@ -51,7 +54,15 @@ export class Metric {
     this.hidden = new Set();
     this.sort = { by: /** @type {'name' | 'last' | 'mean' | 'least' | 'most'} */ ('mean'), up: false };
     /** @type {Measured} */
-    this.measured = { query: '', series: [], span: { from: 0, to: 1 }, step: 1, isCount: false, isTotal: false };
+    this.measured = {
+      query: '',
+      series: [],
+      span: { from: 0, to: 1 },
+      end: 1,
+      step: 1,
+      isCount: false,
+      isTotal: false,
+    };
     this.width = 0;
     new ResizeObserver(() => {
       if (!root.hidden && Math.abs(root.clientWidth - this.width) > 1) this.draw();
@@ -102,10 +113,18 @@ export class Metric {
 
   /** Says which times the points cover, since they end with the last whole step. */
   caption() {
-    const { span, step, isCount } = this.measured;
+    const { span, end, step, isCount } = this.measured;
     const bars = isCount ? 'The bars are stacked.' : 'The bars overlap: each begins at 0.';
     const hasSeveral = this.view === 'bars' && this.series.length > 1;
-    return el('p', { class: 'quiet' }, `Steps of ${duration(step)}, ${writeSpan(span)}. `, hasSeveral && bars);
+    const onclick = () => this.narrow({ from: span.to, to: end });
+    const rest = end - span.to >= REST_MIN_MS && el('button', { class: 'plain', onclick }, 'Show the time after that');
+    return el(
+      'p',
+      { class: 'quiet' },
+      `Steps of ${duration(step)}, ${writeSpan(span)}. `,
+      hasSeveral && `${bars} `,
+      rest,
+    );
   }
 
   /** @param {View} view */
