@@ -18,6 +18,7 @@ mod returning;
 mod rules;
 mod searching;
 mod tables;
+mod times;
 mod trouble;
 mod typing;
 mod users;
