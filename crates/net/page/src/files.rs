@@ -9,10 +9,13 @@ pub(crate) const ON_DEMAND: &[&str] = &[
     "api/position.js",
     "api/tail.js",
     "api/transports.js",
+    "charts/metric.js",
+    "charts/plot.js",
     "lines/live.js",
     "lines/surround.js",
     "query/hints.js",
     "views/patterns.js",
+    "views/sidebar.js",
     "views/usage.js",
 ];
 

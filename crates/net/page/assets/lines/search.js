@@ -9,7 +9,6 @@ import { filtersIn, having, levelFilter, selectable, valueFilter } from '../quer
 import { announce, el, show } from '../shell/dom.js';
 import { notify, parts, reveal } from '../shell/frame.js';
 import { reach } from '../views/notices.js';
-import { sidebar } from '../views/sidebar.js';
 import { fieldName, fieldValue, mostFrequent } from './fields.js';
 import { hasId, isMatch, onlyNew } from './lines.js';
 import { Progress } from './progress.js';
@@ -96,9 +95,11 @@ export class Search {
     const { lines } = this.list;
     if (!lines.length) return this.explain(performance.now() - begun).then(() => explanation);
     await this.drawChart(levels, fieldName(state.split));
+    const isCheap = performance.now() - begun < CHEAP_MS;
+    const { sidebar } = await import('../views/sidebar.js');
     if (!signal.aborted && !parts.fields.hidden) {
       const search = { query: text, span, signal, actions: this.actions };
-      sidebar(parts.fields, search, lines, performance.now() - begun < CHEAP_MS).catch((error) => {
+      sidebar(parts.fields, search, lines, isCheap).catch((error) => {
         if (!signal.aborted) show(parts.fields, el('p', { class: 'problem' }, error.message));
       });
     }

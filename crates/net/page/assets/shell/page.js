@@ -8,7 +8,6 @@ import { ApiError } from '../api/api.js';
 import { sent } from '../api/query.js';
 import { measure } from '../api/series.js';
 import { Chart } from '../charts/chart.js';
-import { Metric } from '../charts/metric.js';
 import { count } from '../charts/numbers.js';
 import { details } from '../lines/details.js';
 import { idOf } from '../lines/lines.js';
@@ -61,6 +60,8 @@ export class Page {
   lastColumns = [];
   /** @type {import('../lines/live.js').Live | null} */
   live = null;
+  /** @type {import('../charts/metric.js').Metric | null} */
+  metric = null;
 
   constructor() {
     this.takeLinkedTenant();
@@ -90,11 +91,6 @@ export class Page {
       this.remember({ baseline });
       this.list.plan();
     });
-    this.metric = new Metric(
-      parts.metric,
-      (view) => this.remember({ view }),
-      (part) => this.narrow(part),
-    );
     addEventListener('popstate', () => {
       const state = read(location.search);
       closePopups();
@@ -320,13 +316,20 @@ export class Page {
 
   /** @param {string} text @param {AbortSignal} signal */
   async calculate(text, signal) {
-    const { span, state, metric } = this;
+    const { span, state } = this;
     const begun = performance.now();
     const { result, measured, took, explanation } = await measure(text, span, signal);
+    const { Metric } = await import('../charts/metric.js');
+    signal.throwIfAborted();
+    this.metric ??= new Metric(
+      parts.metric,
+      (view) => this.remember({ view }),
+      (part) => this.narrow(part),
+    );
     this.explanation = explanation;
     reveal('metric');
     const view = state.view === 'bars' || state.view === 'table' ? state.view : 'lines';
-    metric.set(measured, view);
+    this.metric.set(measured, view);
     const isAbsent = (/** @type {string} */ name) => result.every((series) => !series.metric[name]);
     const isOdd = !result.length || groupedBy(text).some(isAbsent);
     show(parts.why, isOdd && reasons(text, span, performance.now() - begun, signal));
@@ -362,7 +365,9 @@ export class Page {
       this.editor.complain(error.reason, offset);
       if (offset !== null) this.hint(offset, signal);
     } else {
-      notify(el('b', null, error.message), ' ', el('button', { onclick: () => this.run() }, 'Try again'));
+      // A browser does not ask again for a module that it has failed to load.
+      const onclick = () => (error instanceof TypeError ? location.reload() : this.run());
+      notify(el('b', null, error.message), ' ', el('button', { onclick }, 'Try again'));
     }
   }
 

@@ -73,7 +73,7 @@ function connectMenu(page) {
   menu(parts.menu, buttons.menu, buttons.link);
   buttons.link.addEventListener('click', () => copy(buttons.link, page.link()));
   const downloads = (/** @type {() => void} */ close) => {
-    if (!parts.metric.hidden) return metricDownloads(page.metric.series, close);
+    if (page.metric && !parts.metric.hidden) return metricDownloads(page.metric.series, close);
     const { list, state } = page;
     const lines = state.order === 'oldest' && !state.live ? list.lines : list.lines.toReversed();
     return lineDownloads({ query: page.sent(), span: () => page.shownSpan(), lines, columns: columnsOf(state) }, close);
