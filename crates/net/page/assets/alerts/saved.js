@@ -1,8 +1,7 @@
 // Saved searches: the form that names one, and their list on the start page.
 
 import { ApiError, ask, change } from '../api/api.js';
-import { countTrend } from '../api/counts.js';
-import { count } from '../charts/numbers.js';
+import { countTrend, writeTotal } from '../api/counts.js';
 import { BARS, sparkline } from '../charts/trend.js';
 import { toWords } from '../query/words.js';
 import { checkbox, deleter, el, show, table } from '../shell/dom.js';
@@ -104,7 +103,7 @@ export function savedSearches(current, go, signal) {
       try {
         const span = resolve(searches[at].range ?? current);
         const bars = await countTrend(searches[at].query, span, BARS, signal);
-        show(lines, count(bars.reduce((sum, { total }) => sum + total, 0)));
+        show(lines, writeTotal(bars));
         show(trend, sparkline(bars, span, 'c0'));
       } catch (error) {
         show(lines, el('span', { class: 'problem', title: /** @type {Error} */ (error).message }, 'failed'));

@@ -1,6 +1,7 @@
 // Line counts for the chart, by level or by the values of a field, and for the lists of values.
 
 import { coloursOf } from '../charts/colours.js';
+import { count } from '../charts/numbers.js';
 import { LEVELS, levelOf } from '../lines/levels.js';
 import { needsWholeRange, quote, selectsOnlyLevels, tokens, withStage } from '../query/logql.js';
 import { duration, roundTimes, stepFor } from '../time/time.js';
@@ -157,6 +158,11 @@ export async function countTrend(query, span, most, signal) {
     while (!slices.isDone) await slices.next(signal, (slice, attempt) => countInto(grid, grouping, slice, attempt));
   });
   return bars;
+}
+
+/** Formats the total of a trend. A large one may come from the index alone. @param {Bar[]} bars */
+export function writeTotal(bars) {
+  return `${totalOf(bars) > RECOUNTED_MAX ? '≈' : ''}${count(totalOf(bars))}`;
 }
 
 /** @param {Grid} grid @param {Omit<Part, 'lines'>[]} parts @returns {Counts} */
