@@ -2,6 +2,8 @@
 
 mod alerts;
 mod causes;
+mod clicking;
+mod context;
 mod counting;
 mod exploring;
 mod files;
@@ -18,5 +20,7 @@ mod returning;
 mod rules;
 mod searching;
 mod tables;
+mod times;
 mod trouble;
+mod typing;
 mod users;

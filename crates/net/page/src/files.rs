@@ -3,6 +3,26 @@
 /// The HTML page.
 pub(crate) const HOME: &str = "index.html";
 
+/// The modules that the page imports on their first use.
+pub(crate) const ON_DEMAND: &[&str] = &[
+    "alerts/alert.js",
+    "alerts/condition.js",
+    "alerts/preview.js",
+    "alerts/rules.js",
+    "alerts/shape.js",
+    "api/position.js",
+    "api/tail.js",
+    "api/transports.js",
+    "charts/metric.js",
+    "charts/plot.js",
+    "lines/live.js",
+    "lines/surround.js",
+    "query/hints.js",
+    "views/patterns.js",
+    "views/sidebar.js",
+    "views/usage.js",
+];
+
 macro_rules! files {
     ($($name:literal),+ $(,)?) => {
         /// Name and contents of every file.
@@ -24,11 +44,13 @@ files![
     "api/pager.js",
     "api/position.js",
     "api/query.js",
+    "api/series.js",
     "api/slices.js",
     "api/tail.js",
     "api/transports.js",
     "charts/axis.js",
     "charts/chart.js",
+    "charts/colours.js",
     "charts/metric.js",
     "charts/numbers.js",
     "charts/plot.js",
@@ -50,9 +72,11 @@ files![
     "lines/surround.js",
     "lines/table.js",
     "main.js",
+    "query/actions.js",
     "query/complete.js",
     "query/editor.js",
     "query/filters.js",
+    "query/hints.js",
     "query/logql.js",
     "query/marks.js",
     "query/recent.js",
@@ -61,10 +85,13 @@ files![
     "query/words.js",
     "shell/dom.js",
     "shell/frame.js",
+    "shell/keys.js",
     "shell/more.js",
+    "shell/page.js",
     "shell/popup.js",
     "shell/settings.js",
     "shell/tenants.js",
+    "shell/toolbar.js",
     "status.css",
     "style/ask.css",
     "style/chart.css",
@@ -76,6 +103,7 @@ files![
     "style/small.css",
     "theme.js",
     "time/now.js",
+    "time/parse.js",
     "time/range.js",
     "time/time.js",
     "views/contrast.js",

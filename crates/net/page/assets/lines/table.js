@@ -3,7 +3,7 @@
 import { el } from '../shell/dom.js';
 import { chooser } from '../shell/popup.js';
 import { fieldsOf, fieldValue, namesIn } from './fields.js';
-import { MESSAGES, SHOWN } from './message.js';
+import { isShown, MESSAGES } from './message.js';
 import { painted, plain } from './paint.js';
 
 /** @typedef {import('./lines.js').Line} Line */
@@ -27,14 +27,20 @@ export function columnOf(name) {
   return name === LINE ? `${LINE}_extracted` : name;
 }
 
+/** Returns the number of characters that a text is wide. Those of East Asia and emoji take two. @param {string} text */
+function widthOf(text) {
+  const start = text.slice(0, WIDTH_MAX);
+  return start.length + (start.match(/[\u1100-\u115f\u2e80-\ud7a3\uf900-\ufaff\uff00-\uff60]/g)?.length ?? 0);
+}
+
 /** Gives each column the width that most of its values need. @param {string[]} names @param {Line[]} lines @returns {Column[]} */
 export function measured(names, lines) {
   const sample = lines.slice(0, SAMPLE);
   return names.map((name) => {
-    const lengths = sample.map((line) => plain(cellText(line, name)).length).sort((a, b) => a - b);
+    const lengths = sample.map((line) => widthOf(plain(cellText(line, name)))).sort((a, b) => a - b);
     const most = lengths[Math.floor(0.98 * lengths.length)] ?? 0;
     // The head also has a button.
-    return { name, width: Math.min(WIDTH_MAX, Math.max(name.length + 3, most + 1)) };
+    return { name, width: Math.min(WIDTH_MAX, Math.max(widthOf(name) + 3, most + 1)) };
   });
 }
 
@@ -79,8 +85,11 @@ export function heads(columns, remove) {
 export function suggested(lines) {
   const sample = lines.slice(0, SAMPLE);
   const varies = (/** @type {string} */ name) => new Set(sample.map((line) => fieldValue(line, name))).size > 1;
-  const own = new Set(sample.flatMap(fieldsOf).flatMap(({ name, origin }) => (origin === 'stream' ? [] : [name])));
-  const names = namesIn(sample).filter((name) => own.has(name) && !SHOWN.test(name));
+  const telling = sample.flatMap((line) =>
+    fieldsOf(line).filter(({ name, value, origin }) => origin !== 'stream' && !isShown(line, name, value)),
+  );
+  const own = new Set(telling.map(({ name }) => name));
+  const names = namesIn(sample).filter((name) => own.has(name));
   const message = MESSAGES.find((name) => names.includes(name));
   const others = names.filter((name) => name !== message && (varies(name) || sample.length === 1));
   const hasMessage = message && sample.every((line) => fieldValue(line, message));

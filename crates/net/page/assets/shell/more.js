@@ -2,7 +2,6 @@
 
 import { rulesLink } from '../alerts/ruler.js';
 import { refusalsLink } from '../views/refusals.js';
-import { usageLink } from '../views/usage.js';
 import { el } from './dom.js';
 import { popup } from './popup.js';
 import { choose, settings } from './settings.js';
@@ -88,4 +87,8 @@ export function more(button, run) {
       el('dl', { class: 'keys' }, ...KEYS.flatMap(([key, what]) => [el('dt', null, key), el('dd', null, what)])),
     ];
   });
+}
+
+export function usageLink() {
+  return el('a', { href: '?view=usage&from=now-7d' }, 'Usage: who sends, stores and reads most');
 }

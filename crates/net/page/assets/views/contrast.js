@@ -2,10 +2,8 @@
 
 import { ask, nanos, within } from '../api/api.js';
 import { count, percent, several } from '../charts/numbers.js';
-import { withStage } from '../query/logql.js';
-import { isPlain, term, withTerm } from '../query/words.js';
 import { announce, el, overBar, show, table } from '../shell/dom.js';
-import { writeSpan } from '../time/time.js';
+import { before, writeSpan } from '../time/time.js';
 
 /** @typedef {import('../time/time.js').Span} Span */
 /**
@@ -134,7 +132,7 @@ function sideOf(baseline, span) {
     return { parameters: { against: 'services' }, heading: 'Share of the others', describe };
   }
   const isBefore = baseline === 'before';
-  const [from, to] = isBefore ? [2 * span.from - span.to, span.from] : baseline.split('-').map(Number);
+  const [from, to] = isBefore ? [before(span).from, span.from] : baseline.split('-').map(Number);
   const where = isBefore ? `of this search in the time before, ${writeSpan({ from, to })}` : 'in the rest of the chart';
   return {
     parameters: { baseline_start: nanos(Math.max(0, from)), baseline_end: nanos(to) },
@@ -185,13 +183,8 @@ function nameOf({ field, kind }) {
 
 /** @param {Value} found @param {import('../query/refine.js').Actions} actions @param {string} text */
 function filterButton(found, actions, text) {
-  const { field, value, filter, kind = 'value' } = found;
-  const keep = (/** @type {string} */ query) =>
-    isPlain(query) ? withTerm(query, term(field, value)) : withStage(query, filter);
-  // Plain search has words only for whole values.
-  const onclick = () =>
-    kind === 'value' || kind === 'element' ? actions.edit(keep) : actions.addStages(filter, 'lines');
-  return el('button', { onclick, 'aria-label': `Filter for ${nameOf(found)} ${value}` }, text);
+  const onclick = () => actions.addStages(found.filter, 'lines');
+  return el('button', { onclick, 'aria-label': `Filter for ${nameOf(found)} ${found.value}` }, text);
 }
 
 /** @param {number} lines @param {number} part */
