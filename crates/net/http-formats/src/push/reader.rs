@@ -121,7 +121,7 @@ impl<'a> Reader<'a> {
         let kind = self.kind()?;
         let start = self.at;
         match kind {
-            Kind::Text => drop(self.quoted()?),
+            Kind::Text => _ = self.quoted()?,
             Kind::List | Kind::Object => self.brackets()?,
             Kind::Null | Kind::Bool | Kind::Number => self.word()?,
         }
