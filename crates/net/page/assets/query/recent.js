@@ -3,6 +3,7 @@
 import { el, show } from '../shell/dom.js';
 import { settings } from '../shell/settings.js';
 import { currentTenant, whoami } from '../shell/tenants.js';
+import { filtersIn, titleOf } from './refine.js';
 
 /** @typedef {Pick<import('./state.js').State, 'query' | 'stages' | 'columns' | 'split'>} Entry */
 
@@ -57,7 +58,10 @@ function store(key, list) {
 /** Puts a search at the top of the history. @param {Entry} entry */
 export async function record({ query, stages, columns, split }) {
   const key = await currentKey();
-  store(key, [{ query, stages, columns, split }, ...entries(key).filter((other) => other.query !== query)]);
+  store(key, [
+    { query, stages, columns, split },
+    ...entries(key).filter((other) => other.query !== query || (other.stages ?? '') !== stages),
+  ]);
 }
 
 /** Returns the content of the panel. @param {(entry: Partial<Entry>) => void} run @param {() => void} close */
@@ -85,7 +89,14 @@ export function recent(run, close) {
     show(
       root,
       el('p', { class: 'quiet' }, past.length ? 'Recent searches' : 'No searches yet'),
-      ...past.map((entry) => button(entry)),
+      ...past.map((entry) =>
+        button(
+          entry,
+          filtersIn(entry.stages ?? '')
+            .map(titleOf)
+            .join(', '),
+        ),
+      ),
       past.length > 0 && el('button', { onclick: clear }, 'Clear history'),
     );
     root.querySelector('button')?.focus();
