@@ -75,7 +75,7 @@ fn cases() -> Vec<Case> {
         (Reason::RateLimited, tiny_rate(), at(now()), 429, lines),
         (
             Reason::PerStreamRateLimit,
-            json!({"per_stream_rate_limit": 1, "per_stream_rate_limit_burst": 1}),
+            json!({"per_stream_rate_limit": 1, "per_stream_rate_limit_burst": 1, "shard_streams": {"enabled": false}}),
             at(now()),
             429,
             lines,
@@ -169,6 +169,13 @@ async fn every_reason_is_counted_by_two_distributors_across_restarts() -> Result
     };
     let valid = body(&json!({"app": "first"}), now(), &json!({}));
     push(&Caller::new(&distributors[0], "admin", Reason::StreamLimit.name()), &valid, 204).await?;
+    // A full token bucket lets one push of any size pass. At a byte a second, this one empties it for the whole test.
+    let large = body(&json!({"app": "shop"}), now(), &json!({})).replace("second", &"x".repeat(1500));
+    for url in &distributors {
+        for tenant in [Reason::RateLimited.name(), Reason::PerStreamRateLimit.name(), "syslog"] {
+            push(&Caller::new(url, "admin", tenant), &large, 204).await?;
+        }
+    }
     // The listener keeps this message until its process stops.
     TcpStream::connect(&syslog).await?.write_all(b"<14>1 - host app - - - stuck\n").await?;
     until("the message waits", async || Ok(recorded(&operator).await?.keys().any(|key| key.0 == "syslog"))).await?;

@@ -133,12 +133,17 @@ fn a_reason_of_a_later_version_is_reported() {
 fn a_million_streams_stay_within_32_mib_and_keep_their_sum() {
     const BYTES_MAX: usize = 32 << 20;
     let (meter, mut table) = (meter(), Table::of(Kind::Refusals));
-    let mut table_bytes = 0;
+    let (flooding, mut table_bytes) = (tenant("t"), 0);
     for round in 0..4 {
         refuse(&meter, "quiet", Reason::LineTooLong, &[("pod", &round.to_string())], 1);
         let counting = allocation_counter::measure(|| {
             for pod in round * 250_000..(round + 1) * 250_000 {
-                refuse(&meter, "t", Reason::StreamLimit, &[("team", "a"), ("pod", &pod.to_string())], 1);
+                let labels = Labels::from_pairs([("pod", pod.to_string().as_str()), ("team", "a")]);
+                meter.refused(
+                    Some(&flooding),
+                    Refusal::of_stream(Reason::StreamLimit, &labels),
+                    Amount::of_lines(1, 0),
+                );
             }
         });
         assert!(counting.bytes_max <= BYTES_MAX as u64, "the meter: {counting:?}");
@@ -152,7 +157,7 @@ fn a_million_streams_stay_within_32_mib_and_keep_their_sum() {
     }
     assert_eq!(table.accounts[&tenant("quiet")].rows.len(), 8, "the other tenant keeps its streams");
     let encoded = table.encode();
-    assert_eq!(of_operator(&encoded).reasons[0].amount, Amount::of_lines(1_000_000, 10_000_000));
+    assert_eq!(of_operator(&encoded).reasons[0].amount, Amount::of_lines(1_000_000, 0));
     assert!(finished(of_selector(0..99, "{team=`a`}", true), &encoded).reasons[0].amount.lines > 0);
 }
 

@@ -86,6 +86,9 @@ async fn all_lines_of_a_push_that_comes_again_count_as_attempts() {
     for (ingesters, more, status, failed) in cases {
         let (distributor, _) =
             World { limits: limits(&format!("{LIMITS}, {more}")), ingesters, ..World::default() }.distributor();
+        // A full token bucket lets one push of any size pass.
+        push(&distributor, body(&entries)).await;
+        distributor.refusals().take();
         assert_eq!(push(&distributor, body(&entries)).await.0, status, "{more}");
         let fate = if status >= 429 { "retry" } else { "lost" };
         let failed =
@@ -101,15 +104,20 @@ async fn all_lines_of_a_push_that_comes_again_count_as_attempts() {
 #[tokio::test]
 async fn a_stream_above_its_rate_repeats_the_push_unless_each_entry_has_a_result() {
     let limits = limits(
-        r#"per_stream_rate_limit: 1, per_stream_rate_limit_burst: 1, ingestion_rules: [{name: d, action: drop, selector: '{} |= "noise"'}]"#,
+        r#"per_stream_rate_limit: 1, per_stream_rate_limit_burst: 1, shard_streams: {enabled: false},
+           ingestion_rules: [{name: d, action: drop, selector: '{} |= "noise"'}]"#,
     );
     let (distributor, _) = World { limits, ..World::default() }.distributor();
     let fates = || Vec::from_iter(recorded(&distributor).iter().map(|row| row.contains(" retry ")));
-    assert_eq!(push(&distributor, body(&[("a", "noise"), ("a", "fast")])).await.0, 429);
-    assert_eq!(fates(), [true, true]);
+    for (status, expect) in [(204, &[false][..]), (429, &[true, true])] {
+        assert_eq!(push(&distributor, body(&[("a", "noise"), ("a", "fast")])).await.0, status);
+        assert_eq!(fates(), expect);
+    }
     let bulk = ["noise", "fast"].map(|text| format!("{{\"create\":{{}}}}\n{{\"message\":\"{text}\"}}\n")).concat();
-    assert_eq!(push_to(&distributor, "/elasticsearch/logs/_bulk", bulk).await.0, 200);
-    assert_eq!(fates(), [false, true]);
+    for expect in [&[false][..], &[false, true]] {
+        assert_eq!(push_to(&distributor, "/elasticsearch/logs/_bulk", bulk.clone()).await.0, 200);
+        assert_eq!(fates(), expect);
+    }
 }
 
 #[tokio::test]
