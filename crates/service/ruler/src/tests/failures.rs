@@ -62,9 +62,10 @@ async fn a_rule_that_may_lack_lines_fires_and_shows_the_warning() {
     *site.world.warning.lock() = Some("the result may lack lines");
     let ruler = site.ruler_with(GROUP).await;
     site.next_alert().await;
-    wait_until_shown(&ruler, r#""health":"ok","lastError":"","warning":"the result may lack lines""#).await;
-    *site.world.warning.lock() = None;
-    wait_until_shown(&ruler, r#""health":"ok","lastError":"","type""#).await;
+    wait_until_shown(&ruler, r#""warning":"the result may lack lines""#).await;
+    wait_until_shown(&ruler, r#""health":"ok""#).await;
+    *site.world.warning.lock() = Some("the result may lack other lines");
+    wait_until_shown(&ruler, r#""warning":"the result may lack other lines""#).await;
 }
 
 #[tokio::test]
