@@ -44,6 +44,7 @@ fn cases() -> Vec<Case> {
     let at = |time_ns| body(&app, time_ns, &none);
     let with_metadata = || body(&app, now(), &json!({"a": "1", "b": "2"}));
     let strict = |name: &str, limit: u32| json!({name: limit, "demote_labels": {"over_limit": false}});
+    let entry = json!({"ts": jiff::Timestamp::now().to_string(), "line": "first"});
     let rule = |rule: Value| json!({"ingestion_rules": [rule]});
     let (week, lines) = (json!({"reject_old_samples": true, "reject_old_samples_max_age": "7d"}), (3, 0));
     [
@@ -61,9 +62,9 @@ fn cases() -> Vec<Case> {
         (
             Reason::DuplicateLabelNames,
             json!({}),
-            of_labels(json!({"a": "1", "b": "2"})).replace("\"b\"", "\"a\""),
+            json!({"streams": [{"labels": r#"{a="1", a="2"}"#, "entries": [entry]}]}).to_string(),
             400,
-            lines,
+            (1, 0),
         ),
         (Reason::MissingEnforcedLabels, json!({"enforced_labels": ["team"]}), at(now()), 400, lines),
         (Reason::LineTooLong, json!({"max_line_size": 5}), at(now()), 400, (1, 0)),
@@ -112,7 +113,9 @@ fn tiny_rate() -> Value {
 }
 
 async fn push(caller: &Caller, body: &str, expect: u16) -> Result<()> {
-    let request = caller.request(Method::POST, PUSH, &[])?.header("content-type", "application/json");
+    // Only the legacy form can name a label twice.
+    let path = if body.contains("\"entries\"") { "/api/prom/push" } else { PUSH };
+    let request = caller.request(Method::POST, path, &[])?.header("content-type", "application/json");
     let (status, text) = answer(request.body(body.to_owned())).await?;
     ensure!(status == expect, "{:?}: {status} {text}", caller.headers);
     Ok(())
