@@ -24,6 +24,7 @@ async fn main() -> Result<()> {
     save(&browser, "compare").await?;
     browser.click("#contrast .close", "").await?;
     browser.click("#alert", "").await?;
+    browser.shows("dialog", "Name").await?;
     browser.write("Payments fail").await?;
     browser.shows("#preview", "would have fired").await?;
     save(&browser, "alert").await?;
