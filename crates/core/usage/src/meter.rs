@@ -18,6 +18,9 @@ use crate::{
 const MEMORY_PART: u64 = 128;
 const MEMORY_BYTES_MAX: u64 = 32 << 20;
 
+/// A tenant with fewer rows than this has not filled a meter of refusals.
+const FEW_ROWS: usize = 256;
+
 /// The part of a query in which selectors are looked for.
 const QUERY_BYTES_MAX: usize = 4 << 10;
 
@@ -69,8 +72,9 @@ impl Meter {
 
     /// Counts refused lines, by reason alone if there is no `tenant` to trust.
     ///
-    /// A full meter gives up labels. Rows without labels still add up with the number of tenants, so at twice its size it
-    /// gives up tenants too.
+    /// A full meter gives up labels. A user with a selector sees no such row, so tenants with few rows keep theirs up to one
+    /// and a half times its size. Rows without labels still add up with the number of tenants, so at twice its size it gives
+    /// up tenants too.
     pub fn refused(&self, tenant: Option<&TenantId>, refusal: Refusal, amount: Amount) {
         let Some((unit, _)) = amount.counts().next() else { return };
         let Counts { tenants, without_tenant, memory_bytes } = &mut *self.counts.lock();
@@ -78,7 +82,9 @@ impl Meter {
         let known = tenant.and_then(|tenant| tenants.get(tenant));
         let has_row =
             |refusal: &Arc<Refusal>| known.is_some_and(|it| it.contains_key(&Subject::Refused(refusal.clone(), unit)));
-        if *memory_bytes >= self.bytes_max && !has_row(&refusal) {
+        let has_few_rows = known.is_none_or(|rows| rows.len() < FEW_ROWS);
+        let labelled_bytes_max = if has_few_rows { self.bytes_max / 2 * 3 } else { self.bytes_max };
+        if *memory_bytes >= labelled_bytes_max && !has_row(&refusal) {
             refusal = Arc::new(refusal.with_labels(Labels::empty()));
         }
         let has_room = *memory_bytes < 2 * self.bytes_max && (known.is_some() || tenants.len() < TENANTS_MAX);

@@ -90,6 +90,8 @@ reasons! {
         "The credentials are wrong or have expired. Renew them in the agent.";
     Forbidden = "forbidden":
         "The user may not push to this tenant. Give it the tenant and the permission push, or correct X-Scope-OrgID.";
+    CrossSite = "cross_site":
+        "The pushes come from a web page of another site. Send them through a collector, or a proxy that removes Origin and Sec-Fetch-Site.";
     NoTenant = "missing_tenant":
         "No tenant is named. Set the header X-Scope-OrgID in the agent, or the tenant of the Kafka topic.";
     InvalidTenant = "invalid_tenant":

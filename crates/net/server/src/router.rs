@@ -74,7 +74,7 @@ pub(crate) fn http_router(
     let state = Instrument::new(parts.metrics.clone(), prefix);
     let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
     let resource = Resource::of(&parts.config).map(Arc::new);
-    let sites = OtherSites::new(&parts.config, logins.clone(), has_page);
+    let sites = OtherSites::new(&parts.config, logins.clone(), has_page, on_denied_push.clone());
     let has_peers = !parts.config.is_standalone();
     let guard = Guard {
         logins,

@@ -51,6 +51,7 @@ impl Reporter {
             DeniedPush::WrongCredentials => Reason::WrongCredentials,
             DeniedPush::Unchecked => Reason::Unavailable,
             DeniedPush::Forbidden => Reason::Forbidden,
+            DeniedPush::CrossSite => Reason::CrossSite,
             DeniedPush::NoTenant => Reason::NoTenant,
             DeniedPush::InvalidTenant => Reason::InvalidTenant,
         };

@@ -200,6 +200,10 @@ async fn every_reason_is_counted_by_two_distributors_across_restarts() -> Result
             push(&Caller::new(url, user, tenant), &valid, status).await?;
             count("", reason, false, (0, 1));
         }
+        let mut page = Caller::new(url, "admin", "t");
+        page.headers.push(("origin", "https://shop.example".to_owned()));
+        push(&page, &valid, 403).await?;
+        count("", Reason::CrossSite, false, (0, 1));
         let address = url.trim_start_matches("http://");
         let mut socket = TcpStream::connect(address).await?;
         let login = format!("Authorization: Bearer {}\r\nX-Scope-OrgID: t", token("admin"));
@@ -260,6 +264,10 @@ async fn a_team_learns_of_its_own_refusals_only() -> Result<()> {
         "{own}"
     );
     ensure!(own["reasons"][0]["lines"] == 1 && own["reasons"][0]["bytes"] == 8 && own["reasons"][1].is_null(), "{own}");
+    for (caller, is_warned) in [(&red, true), (&admin, false)] {
+        let (_, text) = caller.get("/loki/api/v1/refusals", &[]).await?;
+        ensure!(text.contains("only a user without a selector") == is_warned, "{text}");
+    }
     ensure!(red.get("/tenants/refusals", &[]).await?.0 == 403);
     for (caller, query, expect) in [
         (&red, "{app=`report`}", Some("refused 1 line of")),

@@ -162,6 +162,19 @@ fn a_million_streams_stay_within_32_mib_and_keep_their_sum() {
 }
 
 #[test]
+fn a_flood_of_one_tenant_takes_no_labels_from_another() {
+    let meter = Meter::of(Kind::Refusals, 256 << 20);
+    for pod in 0..10_000 {
+        refuse(&meter, "flood", Reason::StreamLimit, &[("pod", &pod.to_string())], 1);
+    }
+    refuse(&meter, "t", Reason::LineTooLong, &[("team", "a")], 3);
+    let table = meter.take();
+    assert!(table.accounts[&tenant("flood")].rows.len() < 10_000, "the meter was full");
+    let found = finished(of_selector(0..99, "{team=`a`}", true), &table.encode());
+    assert_eq!(Vec::from_iter(found.rows.iter().map(|row| row.amount.lines)), [3]);
+}
+
+#[test]
 fn invented_tenants_are_counted_by_reason_alone() {
     for memory_limit in [u64::MAX, 16 << 20] {
         let (meter, mut table) = (Meter::of(Kind::Refusals, memory_limit), Table::of(Kind::Refusals));

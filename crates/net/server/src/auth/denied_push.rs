@@ -1,4 +1,4 @@
-//! Pushes that fail for their credentials or their tenant. They reach no handler, so the distributor is told of them.
+//! Pushes that fail for their origin, credentials or tenant. They reach no handler, so the distributor is told of them.
 
 use std::sync::Arc;
 
@@ -21,6 +21,8 @@ pub enum DeniedPush {
     Unchecked,
     /// The user lacks the permission or the tenant.
     Forbidden,
+    /// A page of another site may have sent the push.
+    CrossSite,
     /// The push names no tenant.
     NoTenant,
     /// It names an invalid tenant, or several.
@@ -32,7 +34,7 @@ impl DeniedPush {
         match denial {
             Denial::Missing => Self::NoCredentials,
             Denial::Malformed | Denial::Password | Denial::Token | Denial::Jwt(_) => Self::WrongCredentials,
-            Denial::CrossSite => Self::Forbidden,
+            Denial::CrossSite => Self::CrossSite,
             Denial::Busy | Denial::NoKeys => Self::Unchecked,
         }
     }

@@ -14,7 +14,7 @@ use skald_config::Config;
 use super::admin_port::OnAdminPort;
 use crate::{
     api::ApiError,
-    auth::{Denial, Logins},
+    auth::{Denial, DeniedPush, Logins, OnDeniedPush},
 };
 
 /// State of the [`http`] middleware.
@@ -25,17 +25,38 @@ pub(super) struct OtherSites {
     has_page: bool,
     checks_host_on_http_port: bool,
     checks_host_on_admin_port: bool,
+    /// `None` unless this process takes pushes.
+    on_denied_push: Option<OnDeniedPush>,
 }
 
 impl OtherSites {
-    pub(super) fn new(config: &Arc<Config>, logins: Option<Arc<Logins>>, has_page: bool) -> Arc<Self> {
+    pub(super) fn new(
+        config: &Arc<Config>,
+        logins: Option<Arc<Logins>>,
+        has_page: bool,
+        on_denied_push: Option<OnDeniedPush>,
+    ) -> Arc<Self> {
         Arc::new(Self {
             config: Arc::clone(config),
             logins,
             has_page,
             checks_host_on_http_port: config.checks_host_on_http_port(),
             checks_host_on_admin_port: config.checks_host_on_admin_port(),
+            on_denied_push,
         })
+    }
+
+    fn is_push(&self, route: &str) -> bool {
+        Requirement::of(route, self.has_page) == Some(Requirement::Right(Right::Push))
+    }
+
+    /// Tells the distributor of a refused `request`, if it is a push.
+    fn note_refusal(&self, route: &str, request: Request) {
+        if let Some(note) = &self.on_denied_push
+            && self.is_push(route)
+        {
+            note(DeniedPush::CrossSite, &request.into_parts().0);
+        }
     }
 
     /// The host of a request that may come from a page which has pointed its name at this machine.
@@ -46,8 +67,7 @@ impl OtherSites {
         }
         let host = browser.foreign_host(&self.config.server.allowed_hosts)?;
         // Agents drop their lines after 403. A browser's push always has an origin.
-        let is_push = Requirement::of(route, self.has_page) == Some(Requirement::Right(Right::Push));
-        if is_push && browser.origin.is_empty() { None } else { Some(host) }
+        if self.is_push(route) && browser.origin.is_empty() { None } else { Some(host) }
     }
 
     fn is_forged(&self, browser: &Browser<'_>, route: &str) -> bool {
@@ -63,18 +83,21 @@ impl OtherSites {
 pub(super) async fn http(State(sites): State<Arc<OtherSites>>, request: Request, next: Next) -> Response {
     let browser = browser(&request);
     // An unmatched path gets only 404, or 503 during startup, after which agents must retry.
-    if let Some(path) = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str) {
+    if let Some(path) = request.extensions().get::<MatchedPath>().cloned() {
+        let path = path.as_str();
         let route = path.strip_prefix(&sites.config.server.http_path_prefix).unwrap_or(path);
         if let Some(host) = sites.rebound_host(&browser, route, request.extensions().get::<OnAdminPort>().is_some()) {
             let text = format!(
                 "this server answers only to local and listed names; if {host:?} is its name, add that to \
                  server.allowed_hosts"
             );
+            sites.note_refusal(route, request);
             return ApiError::push(StatusCode::FORBIDDEN, text).into_response();
         }
         if sites.is_forged(&browser, route) {
-            let Some(logins) = &sites.logins else { return Denial::CrossSite.into_response() };
             let client = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip().to_canonical());
+            sites.note_refusal(route, request);
+            let Some(logins) = &sites.logins else { return Denial::CrossSite.into_response() };
             return logins.deny(Denial::CrossSite, client).await;
         }
     }

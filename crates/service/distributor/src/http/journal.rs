@@ -77,10 +77,13 @@ async fn receive(
     }
     let memory = pipeline.memory.share_for(Part::Requests, Owner::named(&sender.tenant));
     let (sender, parser) = (Arc::new(sender), JournalParser::default());
-    let mut upload = Upload { pipeline, reporter, sender, memory, parser, entries: 0, aside: None };
+    let mut upload =
+        Upload { pipeline, reporter, sender, memory, parser, entries: 0, aside: None, has_given_up: false };
     upload.run(body).await.inspect_err(|error| {
         upload.reporter.failure(&upload.sender, 0, error);
-        upload.reporter.record(&upload.sender.tenant, error.unread(0));
+        if !upload.has_given_up {
+            upload.reporter.record(&upload.sender.tenant, error.unread(0));
+        }
     })?;
     Ok(StatusCode::ACCEPTED)
 }
@@ -93,6 +96,8 @@ struct Upload {
     parser: JournalParser,
     entries: usize,
     aside: Option<Aside>,
+    /// Whether a batch has waited for too long. Its attempts are in the record of refusals, with their true reason.
+    has_given_up: bool,
 }
 
 /// A batch whose first attempt has failed.
@@ -185,7 +190,7 @@ impl Upload {
         self.store_with_retries(aside.entries).await
     }
 
-    async fn store_with_retries(&self, entries: Arc<[JournalEntry]>) -> Result<(), PushError> {
+    async fn store_with_retries(&mut self, entries: Arc<[JournalEntry]>) -> Result<(), PushError> {
         let mut cause = String::new();
         let part = |range| Arc::new(Batch { entries: Arc::clone(&entries), range }) as _;
         // The uploader would save its position, and never send these entries again.
@@ -196,6 +201,7 @@ impl Upload {
             }
         });
         let stored = timeout(STORE_TIMEOUT, storing).await;
+        self.has_given_up = stored.is_err();
         stored.map_err(|_| PushError::Busy(format!("entries could not be stored for {STORE_TIMEOUT:?}: {cause}")))
     }
 }

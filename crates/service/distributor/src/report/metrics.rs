@@ -104,8 +104,10 @@ impl Metrics {
             lines: registry.add("loki_distributor_lines_received", "Accepted lines", tenants.family()),
             discarded_samples: registry.add("loki_discarded_samples", "Lines that were refused", tenants.family()),
             discarded_bytes: registry.add("loki_discarded_bytes", "Bytes of lines that were refused", tenants.family()),
-            denied_pushes: registry
-                .metric("skald_distributor_denied_pushes", "Pushes that were refused for their credentials or tenant"),
+            denied_pushes: registry.metric(
+                "skald_distributor_denied_pushes",
+                "Pushes that were refused for their origin, credentials or tenant",
+            ),
             rule_dropped_lines: registry.add(
                 "skald_distributor_rule_dropped_lines",
                 "Lines that a rule dropped",

@@ -120,6 +120,15 @@ async fn a_stream_above_its_rate_repeats_the_push_unless_each_entry_has_a_result
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn an_upload_that_fails_at_the_stream_limit_has_no_other_reason() {
+    let (distributor, _) = World { ingesters: Behaviour::RejectOnly("new"), ..World::default() }.distributor();
+    let entry = format!("__REALTIME_TIMESTAMP={}\n_COMM=new\nMESSAGE=x\n\n", NOW / 1000);
+    assert_eq!(push_to(&distributor, "/insert/journald/upload", entry).await.0, 503);
+    let rows = recorded(&distributor);
+    assert!(matches!(&rows[..], [row] if row.contains("stream_limit: retry")), "{rows:?}");
+}
+
 #[tokio::test]
 async fn a_push_that_is_not_read_counts_once() {
     let (distributor, _) = World::default().distributor();

@@ -14,6 +14,10 @@ use crate::{
     request::{self, Scope},
 };
 
+/// It is given even if there are no such refusals, because they may belong to hidden streams.
+const UNKNOWN_STREAMS: &str = "only a user without a selector sees the refusals whose streams are unknown, such as pushes \
+                               that were too large or unreadable";
+
 /// Parameters of a report of refusals.
 pub(crate) struct RefusalsRequest {
     hours: Range<i64>,
@@ -56,6 +60,7 @@ pub(crate) async fn report_refusals(
         if let Some((scope, selector)) = selected {
             let selections = of_tenants.insert(selections(&scope, &selector)?);
             warnings.extend(tests_metadata(&scope, selections).then(|| format!("the record of refusals {BY_STREAM}")));
+            warnings.extend(scope.hides_streams().then(|| UNKNOWN_STREAMS.to_owned()));
         }
         let report = RefusalReport::new(hours, of_tenants);
         let mut report = if is_of_query { report.of_timestamps() } else { report };
