@@ -29,7 +29,7 @@ const COMPARED_MAX: usize = 200;
 /// The wordings of a cluster are different messages if there are at most this many, and if each has this many lines on
 /// average. Otherwise they are free text, such as names or search terms.
 const MESSAGES_MAX: usize = 32;
-const MESSAGE_LINES_MIN: u64 = 3;
+pub(crate) const MESSAGE_LINES_MIN: u64 = 3;
 
 struct Cluster<'a> {
     template: Template<'a>,

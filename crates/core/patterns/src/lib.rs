@@ -103,6 +103,7 @@ impl Pattern {
 /// The first error of `check_cancelled`, at once.
 pub fn find<E>(lines: &[Line<'_>], mut check_cancelled: impl FnMut() -> Result<(), E>) -> Result<Vec<Pattern>, E> {
     let check_cancelled = &mut check_cancelled;
-    let templates = cluster::cluster(lines, &template::shapes(lines, check_cancelled)?, check_cancelled)?;
-    choose::choose(lines, templates, check_cancelled)
+    let shapes = template::shapes(lines, check_cancelled)?;
+    let merged = cluster::cluster(lines, &shapes, check_cancelled)?;
+    choose::choose(lines, merged, shapes, check_cancelled)
 }

@@ -153,6 +153,21 @@ fn a_new_message_is_not_merged_into_an_older_one() {
 }
 
 #[test]
+fn messages_that_merge_into_a_broad_pattern_keep_their_own() {
+    const HEADER: &str = "I shell main PanelView:";
+    let common = (0..600).map(|i| format!("{HEADER} the height of panel {i} has changed by {i} in all"));
+    // So many words take one place that they pass for values.
+    let events = ["opened", "closed", "moved", "raised", "frozen"];
+    let rare = events.iter().flat_map(|event| (0..4).map(move |_| format!("{HEADER} {event}")));
+    let lines: Vec<_> = common.chain(rare).map(String::into_bytes).collect();
+    let patterns = find_in(&lines);
+    for event in events {
+        let own = patterns.iter().find(|it| it.text == format!("{HEADER} {event}"));
+        assert_eq!(own.map(|it| it.lines.len()), Some(4), "{patterns:?}");
+    }
+}
+
+#[test]
 fn words_that_are_always_different_are_values() {
     let letters = |mut i: u64| {
         std::iter::repeat_with(move || {
