@@ -108,6 +108,11 @@ async fn lines_and_their_links_stay_apart() -> Result<()> {
     ensure!(browser.value("document.querySelector('#chart rect, #levels button')").await?.is_null(), "old counts");
     browser.value("refuse()").await?;
     browser.shows("#found .problem", "The lines could not be counted: too busy").await?;
+    let script = "const send = fetch; window.fetch = async (url, options) =>
+        String(url).includes('/reasons?') ? new Response('too busy', { status: 429 }) : send(url, options);";
+    browser.run(script).await?;
+    browser.search("{app=`absent`}").await?;
+    browser.shows("#end", "The reasons could not be found: too busy").await?;
 
     links_of_release_1_3(&browser, &server).await?;
     browser.has_no_problems().await

@@ -102,6 +102,11 @@ async fn a_steady_rate_is_flat_up_to_now_and_tables_have_the_points_of_charts() 
     site.has("#range", &["2025-03-05 11:50 – 11:58:17"]).await?;
 
     let rates = "sum by (app) (rate({app=~`bu.*`}[$__auto]))";
+    // Steps without lines also count 0 in a ranking that has room for all series, and under a factor.
+    for query in [format!("topk(3, {rates})"), format!("{rates} * 1"), rates.replace("])", "] offset 30s)")] {
+        site.open(&query, "view=table").await?;
+        site.has("#metric tr:last-child td:nth-child(-n + 3)", &["app=\"burst\"", "0", "0.168"]).await?;
+    }
     site.open(rates, "view=table").await?;
     site.has("#metric tbody tr", &["app=\"busy\"\t1\t1\t1\t1", "app=\"burst\"\t0\t0.168\t0\t10"]).await?;
     browser.click("#metric .choice button", "Lines").await?;

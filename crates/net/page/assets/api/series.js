@@ -1,6 +1,6 @@
 // Runs a metric query on the steps of a time range, and gives each series its points.
 
-import { isCount, isTotal } from '../query/logql.js';
+import { countsMax, isTotal } from '../query/logql.js';
 import { elapsed, stepFor, wholeSteps } from '../time/time.js';
 import { justBefore, nanos } from './api.js';
 import { POINTS_MAX, query } from './query.js';
@@ -22,7 +22,8 @@ export async function measure(text, range, signal) {
   const past = elapsed(range);
   const run = (/** @type {import('./api.js').Parameters} */ times) =>
     query(text, past, { ...times, explain: true }, signal);
-  const form = { query: text, step: stepFor(past, POINTS_MAX), isTotal: isTotal(text), isCount: isCount(text) };
+  const most = countsMax(text);
+  const form = { query: text, step: stepFor(past, POINTS_MAX), isTotal: isTotal(text), isCount: most > 0 };
   const { step } = form;
   const times = form.isTotal ? [] : wholeSteps(past, step);
   const span = { from: times.length ? times[0] - step : past.from, to: times.at(-1) ?? past.from };
@@ -33,12 +34,17 @@ export async function measure(text, range, signal) {
     answer.result = answer.result.map(({ metric, value }) => ({ metric, values: [[past.to / 1000, value[1]]] }));
     span.to = past.to;
   }
+  /** The number of series at each time. @type {Map<number, number>} */
+  const present = new Map();
+  for (const { values } of answer.result) for (const [time] of values) present.set(time, (present.get(time) ?? 0) + 1);
+  // The server leaves out a step without lines. A series may also be missing because `topk` had no room for it.
+  const zeros = times.filter((time) => (present.get(time / 1000) ?? 0) < most);
   const series = answer.result.map((/** @type {import('../charts/metric.js').Matrix} */ { metric, values }) => {
-    // The server leaves out a step without lines, and 0/0 or 1/0 has no place on an axis.
-    const points = new Map(form.isCount ? times.map((time) => [time, 0]) : []);
+    const points = new Map(zeros.map((time) => [time, 0]));
+    // 0/0 or 1/0 has no place on an axis.
     for (const [time, value] of values) if (Number.isFinite(+value)) points.set(Math.round(time * 1000), +value);
     const labels = Object.entries(metric).map(([label, value]) => `${label}="${value}"`);
-    return { name: labels.join(', ') || 'value', points };
+    return { name: labels.join(', ') || 'value', points: new Map([...points].sort(([a], [b]) => a - b)) };
   });
   return { ...answer, measured: /** @type {Measured} */ ({ ...form, series, span, end: past.to }) };
 }

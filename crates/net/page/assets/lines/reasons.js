@@ -23,8 +23,9 @@ export function reasons(query, span, tookMs, signal, actions) {
   const load = async () => {
     show(root);
     const parameters = { query: sent(query, span).text, ...within(span) };
-    // The result is right without them.
-    const { data } = await ask('loki/api/v1/search/reasons', parameters, signal).catch(() => ({ data: [] }));
+    const { data } = await ask('loki/api/v1/search/reasons', parameters, signal).catch((error) => ({
+      data: signal.aborted ? [] : [{ message: `The reasons could not be found: ${error.message}` }],
+    }));
     /** @type {Reason[]} */
     const found = data;
     const suggestion = found.find((reason) => reason.suggestion)?.suggestion;

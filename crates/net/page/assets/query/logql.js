@@ -231,13 +231,22 @@ export function groupedBy(query) {
   return [...code.join(' ').matchAll(/\bby \(([^)]*)\)/g)].flatMap(([, names]) => names.match(/\w+/g) ?? []);
 }
 
-/** Returns whether a metric query only counts lines or bytes, so that a missing value means 0. @param {string} query */
-export function isCount(query) {
+/**
+ * Returns how many series a step can have if a metric query only counts lines or bytes, and otherwise 0. In a step with
+ * fewer, a missing value means 0.
+ *
+ * @param {string} query
+ */
+export function countsMax(query) {
   const code = tokens(query)
     .map(({ kind, text }) => (kind === 'string' || kind === 'comment' ? '' : text))
-    .join('');
-  const start = /^(sum((by|without)\([\w,]*\))?\()?(count_over_time|bytes_over_time|rate|bytes_rate)\(/;
-  return start.test(code) && /^[^[]*\[[^\]]*\]\)+((by|without)\([\w,]*\))?$/.test(code) && !code.includes('unwrap');
+    .join('')
+    .replace(/(by|without)\([\w,]*\)/g, '$1');
+  const start =
+    /^(?:[\d.]+\*)?(?:topk\((\d+),)?(?:sum(?:by|without)?\()?(?:(?:count|bytes)_over_time|(?:bytes_)?rate)\(/;
+  const found = start.exec(code);
+  const end = /^[^[]*\[[^\]]*\](offset\w+)?\)+((by|without)\)?)?([*/][\d.]+)*$/;
+  return found && end.test(code) && !code.includes('unwrap') ? Number(found[1] ?? Infinity) : 0;
 }
 
 /**
