@@ -128,3 +128,39 @@ async fn each_kind_of_cause_leads_with_the_counts_of_its_filter() -> Result<()> 
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_filter_selects_the_lines_of_its_row_if_its_field_is_also_a_label() -> Result<()> {
+    let skald = Skald::start(Vec::new(), &[]).await?;
+    let (caller, start_ns) = (skald.as_user("admin", "t"), now() - 3_600_000_000_000);
+    let stream = |labels: Value, line: &str, metadata: Value| {
+        let values: Vec<_> = (0..50).map(|n| json!([(start_ns + n).to_string(), line, metadata])).collect();
+        json!({"stream": labels, "values": values})
+    };
+    let streams = [
+        stream(json!({"app": "shop"}), "FAILED code=7", json!({})),
+        stream(json!({"app": "shop"}), r#"{"msg":"FAILED","code":7,"app":"inner"}"#, json!({})),
+        stream(json!({"app": "shop"}), r#"{"msg":"retry after code=7 went well"}"#, json!({})),
+        stream(json!({"app": "shop"}), "FAILED with metadata", json!({"code": "7"})),
+        stream(json!({"app": "shop", "code": "7"}), "FAILED with a label", json!({})),
+    ];
+    caller.push(&streams).await?;
+    for (stages, field, value, lines) in [
+        ("| logfmt", "code", "7", 200),
+        ("| json | logfmt", "code", "7", 200),
+        ("| json | keep msg", "code", "7", 100),
+        ("| json | keep msg", "app", "inner", 50),
+        ("| drop app", "app", "inner", 50),
+    ] {
+        let all = format!("{{app=`shop`}} {stages}");
+        let params = [("query", &*all), ("where", "|= `FAILED`"), ("since", "3h"), ("limit", "50")];
+        let answer = get(&caller, "contrast", &params).await?;
+        let mut rows = answer["data"]["values"].as_array().context("no values")?.iter();
+        let row = rows.find(|row| row["field"] == field && row["value"] == value);
+        let row = row.with_context(|| format!("{stages}: {answer}"))?;
+        let filter = row["filter"].as_str().context("no filter")?;
+        let found = count(&caller, &format!("{all} {filter}")).await?;
+        ensure!(row["selected"] == lines && row["baseline"] == 0 && found == lines, "{stages}: {found} {row}");
+    }
+    Ok(())
+}

@@ -24,6 +24,7 @@ use skald_logql::{
 };
 use skald_model::{Direction, TimeRange};
 use skald_patterns::contrast::{ARRAY, Derived, LINE, Lines, ValueLines};
+use xxhash_rust::xxh3::xxh3_64;
 
 use count::LineSet;
 use passes::FirstPass;
@@ -45,6 +46,9 @@ const SAMPLED: &str =
     "a sample of the lines chose the values to compare, so more may differ; the listed counts are exact";
 
 const MANY_MESSAGES: &str = "only the most frequent messages were compared, so more may differ";
+
+/// The name and the value of a label that a filter sets for its own use.
+const UNSET: &str = "field_unset";
 
 /// A listed value.
 pub(crate) struct Finding {
@@ -291,19 +295,36 @@ fn filter_of(query: &LogExpr, found: &ValueLines, parsers: u32, is_misread: bool
     if let Some(binding @ Stage::Fields(_)) = &renaming {
         return format!("{binding} {}", test(&label));
     }
-    let mut stages = Vec::new();
-    // The counts come from the reader of `fields`, which replaces no label that another parser has set.
+    let field = &found.field;
+    if parsers != 0 && query.stages.iter().any(|stage| removes(stage, field)) {
+        // `fields` would add `_extracted` to the name if the stream has that label, even though it is removed.
+        let bound = format!("field_{:08x}", xxh3_64(field.as_bytes()) as u32);
+        return format!("| fields {bound}={} {}", quote(field), test(&bound));
+    }
+    let mut stages = String::new();
     if parsers != 0 && is_misread && renaming.is_none() {
-        stages.push(Stage::Drop(vec![NameOrMatcher::Name(found.field.clone())]));
+        // The counts come from the reader of `fields`, which replaces no label that `logfmt` has set. A plain `drop` would
+        // also remove stream labels and metadata. A binding spares those, so it marks the values to drop.
+        stages = format!(
+            "| label_format {UNSET}=`{UNSET}` | fields {field}=`{UNSET}` \
+             | drop {UNSET}, {field}=`{UNSET}`, {field}_extracted=`{UNSET}` "
+        );
     }
-    // A later stage may have changed the line, or removed the label.
+    // A later stage may have changed the line.
     let has_fields = query.stages.iter().rfind(|stage| !stage.is_filter()) == Some(&Stage::ALL_FIELDS);
-    if parsers != 0 && (is_misread || !has_fields) {
-        stages.push(Stage::ALL_FIELDS);
-    }
+    let parser = (parsers != 0 && (is_misread || !has_fields)).then_some(Stage::ALL_FIELDS);
     // Users see this text, and the template has no backquote or escape.
-    let stages: String = stages.iter().chain(&renaming).map(|stage| format!("{stage} ").replace('"', "`")).collect();
+    stages.extend(parser.iter().chain(&renaming).map(|stage| format!("{stage} ").replace('"', "`")));
     stages + &test(&label)
+}
+
+/// Returns whether `stage` may remove the label `name`.
+fn removes(stage: &Stage, name: &str) -> bool {
+    match stage {
+        Stage::Drop(items) => items.iter().any(|item| item.name() == name),
+        Stage::Keep(items) => !items.contains(&NameOrMatcher::Name(name.to_owned())),
+        _ => false,
+    }
 }
 
 /// Returns whether `query` reads lines of other formats with `logfmt`, and so sets labels that were not counted. A message
