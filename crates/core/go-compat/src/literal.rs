@@ -36,13 +36,18 @@ pub fn unquote(body: &str) -> Option<String> {
     if !body.contains('\\') {
         return Some(body.to_owned());
     }
-    let mut out: Vec<u8> = Vec::with_capacity(body.len());
+    let out = unescape(body, &['"'])?;
+    Some(String::from_utf8(out).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned()))
+}
+
+/// Resolves Go's escapes in `body`, which may also escape the ASCII `quotes`. Returns `None` for an unknown or truncated
+/// escape.
+pub fn unescape(body: &str, quotes: &[char]) -> Option<Vec<u8>> {
+    let mut out = Vec::with_capacity(body.len());
     let mut chars = body.chars();
-    while let Some(c) = chars.next() {
-        if c != '\\' {
-            out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
-            continue;
-        }
+    while let Some((plain, escape)) = chars.as_str().split_once('\\') {
+        out.extend_from_slice(plain.as_bytes());
+        chars = escape.chars();
         let byte = match chars.next()? {
             'a' => 7,
             'b' => 8,
@@ -52,15 +57,9 @@ pub fn unquote(body: &str) -> Option<String> {
             't' => b'\t',
             'v' => 11,
             '\\' => b'\\',
-            '"' => b'"',
             'x' => u8::try_from(digits(&mut chars, 2, 16)?).ok()?,
-            'u' => {
-                let c = char::from_u32(digits(&mut chars, 4, 16)?)?;
-                out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
-                continue;
-            }
-            'U' => {
-                let c = char::from_u32(digits(&mut chars, 8, 16)?)?;
+            kind @ ('u' | 'U') => {
+                let c = char::from_u32(digits(&mut chars, if kind == 'u' { 4 } else { 8 }, 16)?)?;
                 out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
                 continue;
             }
@@ -68,11 +67,13 @@ pub fn unquote(body: &str) -> Option<String> {
                 let rest = digits(&mut chars, 2, 8)?;
                 u8::try_from(first.to_digit(8)? * 64 + rest).ok()?
             }
+            quote if quotes.contains(&quote) => quote as u8,
             _ => return None,
         };
         out.push(byte);
     }
-    Some(String::from_utf8(out).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned()))
+    out.extend_from_slice(chars.as_str().as_bytes());
+    Some(out)
 }
 
 /// Returns whether every escape in the body of a double-quoted string has valid Go syntax. Does not check that its

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use skald_go_compat::literal::unescape;
+
 use super::{Allowance, BLOCK_BYTES, Pair, PushBodyError};
 
 /// Labels for which room is reserved. Few streams have more, and growing the list costs more than parsing them.
@@ -144,7 +146,8 @@ impl<'a> Parser<'a> {
         if !escaped {
             return Ok(Cow::Borrowed(raw));
         }
-        unescape(raw)
+        unescape(raw, &['"', '\''])
+            .and_then(|bytes| String::from_utf8(bytes).ok())
             .map(Cow::Owned)
             .ok_or_else(|| LabelTextError { column: open + 1, message: "invalid syntax in quoted string".into() })
     }
@@ -152,54 +155,6 @@ impl<'a> Parser<'a> {
 
 fn find_byte(bytes: &[u8], byte: u8) -> Option<usize> {
     bytes.iter().position(|&b| b == byte)
-}
-
-/// Decodes Go's string escapes. Returns `None` for an unknown escape or invalid UTF-8.
-fn unescape(raw: &str) -> Option<String> {
-    let mut out = Vec::with_capacity(raw.len());
-    let bytes = raw.as_bytes();
-    let mut i = 0;
-    while i < bytes.len() {
-        if bytes[i] != b'\\' {
-            out.push(bytes[i]);
-            i += 1;
-            continue;
-        }
-        let kind = *bytes.get(i + 1)?;
-        i += 2;
-        let digits = |count: usize, radix: u32| {
-            let text = raw.get(i..i + count)?;
-            text.bytes().all(|b| (b as char).is_digit(radix)).then(|| u32::from_str_radix(text, radix).ok())?
-        };
-        match kind {
-            b'a' => out.push(7),
-            b'b' => out.push(8),
-            b'f' => out.push(12),
-            b'n' => out.push(b'\n'),
-            b'r' => out.push(b'\r'),
-            b't' => out.push(b'\t'),
-            b'v' => out.push(11),
-            b'\\' | b'"' | b'\'' => out.push(kind),
-            b'x' => {
-                out.push(u8::try_from(digits(2, 16)?).ok()?);
-                i += 2;
-            }
-            b'u' | b'U' => {
-                let count = if kind == b'u' { 4 } else { 8 };
-                let c = char::from_u32(digits(count, 16)?)?;
-                out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
-                i += count;
-            }
-            b'0'..=b'7' => {
-                i -= 1;
-                let value = raw.get(i..i + 3).and_then(|t| u8::from_str_radix(t, 8).ok())?;
-                out.push(value);
-                i += 3;
-            }
-            _ => return None,
-        }
-    }
-    String::from_utf8(out).ok()
 }
 
 #[cfg(test)]
@@ -214,6 +169,7 @@ mod tests {
             (r#" { a = "b" , c = `d\n` , } "#, &[("a", "b"), ("c", "d\\n")]),
             (r#"{a="q\"\\\n\u00e9\x41\101"}"#, &[("a", "q\"\\\né\x41A")]),
             (r#"{_a1="ü"}"#, &[("_a1", "ü")]),
+            (r#"{a='\'ü\"', b="\'\U0001F600"}"#, &[("a", "'ü\""), ("b", "'😀")]),
         ];
         for (text, expect) in cases {
             let got = parse_label_text(text).expect(text);
@@ -235,6 +191,8 @@ mod tests {
             (r#"{a b="c"}"#, 4),
             (r#"{a="\q"}"#, 4),
             (r#"{a="\u12"}"#, 4),
+            (r#"{a="\xff"}"#, 4),
+            (r#"{a="\400"}"#, 4),
             (r#"{a="b" c="d"}"#, 8),
             ("{a=\"b\nc\"}", 4),
         ] {
