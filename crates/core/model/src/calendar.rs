@@ -5,6 +5,22 @@
 //!
 //! The arithmetic is Howard Hinnant's. Its years begin in March, so that the leap day comes last.
 
+/// The English names of the months.
+pub const MONTHS: [&str; 12] = [
+    "January",
+    "February",
+    "March",
+    "April",
+    "May",
+    "June",
+    "July",
+    "August",
+    "September",
+    "October",
+    "November",
+    "December",
+];
+
 /// The calendar repeats after an era.
 const ERA_YEARS: i64 = 400;
 const ERA_DAYS: i64 = 146_097;

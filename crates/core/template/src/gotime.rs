@@ -13,20 +13,6 @@ pub(crate) use zone::Zone;
 const ZERO_SECONDS: i64 = -62_135_596_800;
 const DAY_SECONDS: i64 = 86_400;
 
-pub(crate) const MONTHS: [&str; 12] = [
-    "January",
-    "February",
-    "March",
-    "April",
-    "May",
-    "June",
-    "July",
-    "August",
-    "September",
-    "October",
-    "November",
-    "December",
-];
 pub(crate) const WEEKDAYS: [&str; 7] = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 
 /// An instant and the zone in which it is displayed.

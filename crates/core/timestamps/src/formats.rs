@@ -11,27 +11,13 @@
 //! A weekday may come first. The clock has seconds, and may have a fraction, `AM` or `PM`, and an offset.
 
 use jiff::civil;
+use skald_model::calendar::MONTHS;
 
 use crate::{
     scan::{blanks, number, optional, word},
     time::Time,
     zone,
 };
-
-const MONTHS: [&str; 12] = [
-    "January",
-    "February",
-    "March",
-    "April",
-    "May",
-    "June",
-    "July",
-    "August",
-    "September",
-    "October",
-    "November",
-    "December",
-];
 
 const WEEKDAYS: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 

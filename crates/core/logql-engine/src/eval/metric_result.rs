@@ -140,23 +140,12 @@ fn vector_result(expr: &MetricExpr, series: Vec<StepSeries>, steps: Steps) -> Me
     let timestamp_ms = millis(steps.start);
     let sample = |series: StepSeries| Sample { timestamp_ms, value: series.values[0], labels: series.labels };
     let mut samples: Vec<Sample> = series.into_iter().map(sample).collect();
-    match sorting(expr) {
+    match expr.sorting() {
         Some(VectorOp::Sort) => samples.sort_by(|a, b| a.value.total_cmp(&b.value)),
         Some(_) => samples.sort_by(|a, b| a.value.is_nan().cmp(&b.value.is_nan()).then(b.value.total_cmp(&a.value))),
         None => {}
     }
     MetricResult::Vector(samples)
-}
-
-/// Returns the `sort` or `sort_desc` nearest to the root.
-fn sorting(expr: &MetricExpr) -> Option<VectorOp> {
-    match expr {
-        MetricExpr::Vector(vector) if matches!(vector.op, VectorOp::Sort | VectorOp::SortDesc) => Some(vector.op),
-        MetricExpr::Vector(vector) => sorting(&vector.inner),
-        MetricExpr::Binary(binary) => sorting(&binary.left).or_else(|| sorting(&binary.right)),
-        MetricExpr::LabelReplace(replace) => sorting(&replace.inner),
-        MetricExpr::Range(_) | MetricExpr::Literal(_) | MetricExpr::VectorLiteral(_) => None,
-    }
 }
 
 fn matrix_result(series: Vec<StepSeries>, steps: Steps) -> MetricResult {

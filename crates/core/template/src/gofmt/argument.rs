@@ -2,9 +2,10 @@
 
 use super::{float, number, spec::Spec};
 use skald_go_compat::{duration, literal::quote};
+use skald_model::calendar::MONTHS;
 
 use crate::{
-    gotime::{MONTHS, WEEKDAYS, format},
+    gotime::{WEEKDAYS, format},
     limit::OUTPUT_BYTES_MAX,
     value::{IntKind, Value},
 };

@@ -2,8 +2,10 @@
 
 use std::fmt::Write as _;
 
+use skald_model::calendar::MONTHS;
+
 use super::{
-    MONTHS, Time, WEEKDAYS,
+    Time, WEEKDAYS,
     layout::{self, Chunk, OffsetForm},
 };
 

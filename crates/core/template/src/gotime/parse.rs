@@ -1,9 +1,9 @@
 //! Parsing of times with a layout.
 
-use skald_model::calendar::{checked_days_from_civil, civil_from_days, days_from_civil};
+use skald_model::calendar::{MONTHS, checked_days_from_civil, civil_from_days, days_from_civil};
 
 use super::{
-    DAY_SECONDS, MONTHS, Time, WEEKDAYS, Zone,
+    DAY_SECONDS, Time, WEEKDAYS, Zone,
     layout::{self, Chunk, OffsetForm},
 };
 

@@ -71,7 +71,7 @@ async fn run_instant(
         None => run_metric_task(&engine.dispatcher, request, task, &mut stats).await?,
     };
     let mut merge = MetricMerge::new(request.series_max());
-    let order = if inspect::keeps_order(expr) { Order::Unchanged } else { Order::Labels };
+    let order = if expr.sorting().is_some() { Order::Unchanged } else { Order::Labels };
     let (context, bytes) = (request.clone(), outcome.memory_bytes());
     let merge = move || {
         merge.add(outcome)?;

@@ -1,8 +1,8 @@
-//! Static properties of a query: the streams and times it reads, and whether its result order matters. Pure.
+//! Static properties of a query: the streams and times it reads. Pure.
 
 use std::collections::HashSet;
 
-use skald_logql::{LogExpr, MetricExpr, syntax::ast::VectorOp};
+use skald_logql::{LogExpr, MetricExpr};
 use skald_wire::task::{Listing, StreamsTask, requested_range};
 
 /// Returns a task for the streams that a log query reads.
@@ -31,18 +31,6 @@ pub(crate) fn metric_selections(expr: &MetricExpr, start_ns: i64, end_ns: i64) -
     selections
 }
 
-/// Returns whether the order of the series matters, which is so if `sort` or `sort_desc` appears anywhere.
-pub(crate) fn keeps_order(expr: &MetricExpr) -> bool {
-    match expr {
-        MetricExpr::Vector(vector) => {
-            matches!(vector.op, VectorOp::Sort | VectorOp::SortDesc) || keeps_order(&vector.inner)
-        }
-        MetricExpr::Binary(binary) => keeps_order(&binary.left) || keeps_order(&binary.right),
-        MetricExpr::LabelReplace(replace) => keeps_order(&replace.inner),
-        MetricExpr::Range(_) | MetricExpr::Literal(_) | MetricExpr::VectorLiteral(_) => false,
-    }
-}
-
 /// The longest range of a metric query, in nanoseconds.
 pub(crate) fn longest_range(expr: &MetricExpr) -> i64 {
     let mut longest = 0;
@@ -66,7 +54,7 @@ mod tests {
         ];
         for (text, ordered) in table {
             let Expr::Metric(expr) = skald_logql::parse(text).unwrap() else { panic!("{text}") };
-            assert_eq!(keeps_order(&expr), ordered, "{text}");
+            assert_eq!(expr.sorting().is_some(), ordered, "{text}");
         }
     }
 }

@@ -146,6 +146,17 @@ pub struct LabelReplace {
 }
 
 impl MetricExpr {
+    /// Returns the `sort` or `sort_desc` nearest to the root.
+    pub fn sorting(&self) -> Option<VectorOp> {
+        match self {
+            Self::Vector(vector) if matches!(vector.op, VectorOp::Sort | VectorOp::SortDesc) => Some(vector.op),
+            Self::Vector(vector) => vector.inner.sorting(),
+            Self::Binary(binary) => binary.left.sorting().or_else(|| binary.right.sorting()),
+            Self::LabelReplace(replace) => replace.inner.sorting(),
+            Self::Range(_) | Self::Literal(_) | Self::VectorLiteral(_) => None,
+        }
+    }
+
     /// Calls `visit` for every range aggregation, in source order.
     pub fn for_each_range<'a>(&'a self, visit: &mut dyn FnMut(&'a RangeAggregation)) {
         match self {
