@@ -176,11 +176,6 @@ impl RingView {
         self.owners(token, count).iter().any(|owner| owner.id == id)
     }
 
-    /// Zones of the members in placement.
-    pub fn zones(&self) -> BTreeSet<&str> {
-        self.members.iter().filter(|m| m.has_place).map(|m| &*m.instance.zone).collect()
-    }
-
     /// Each member's share of the keys for which it is the first replica, 0 to 1, in the order of
     /// [`RingView::members`], estimated from `samples` keys.
     pub fn ownership(&self, samples: u32) -> Vec<f64> {

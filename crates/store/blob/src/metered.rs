@@ -51,11 +51,6 @@ impl StoreStats {
         self.0[operation as usize]
     }
 
-    /// All operations with their counts.
-    pub fn iter(&self) -> impl Iterator<Item = (Operation, OperationStats)> + '_ {
-        Operation::ALL.into_iter().zip(self.0)
-    }
-
     /// Calls of any operation.
     pub fn requests(&self) -> u64 {
         self.0.iter().map(|o| o.requests).sum()

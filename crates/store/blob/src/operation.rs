@@ -33,18 +33,4 @@ impl Operation {
         Operation::List,
         Operation::Delete,
     ];
-
-    /// The name in metrics.
-    pub fn name(self) -> &'static str {
-        match self {
-            Operation::Create => "create",
-            Operation::Put => "put",
-            Operation::Get => "get",
-            Operation::GetRange => "get_range",
-            Operation::GetSuffix => "get_suffix",
-            Operation::Head => "head",
-            Operation::List => "list",
-            Operation::Delete => "delete",
-        }
-    }
 }

@@ -140,11 +140,6 @@ impl Record {
     fn has_frames(&self) -> bool {
         !self.owned.is_empty() || !self.standby.is_empty()
     }
-
-    /// Total size of the batches.
-    pub fn batch_bytes(&self) -> usize {
-        self.batches.iter().map(Bytes::len).sum()
-    }
 }
 
 impl EncodedRecord {

@@ -36,13 +36,4 @@ impl Expr {
             }
         }
     }
-
-    /// Returns the longest `[range]` of the query in nanoseconds, or 0 if there is none.
-    pub fn longest_range_ns(&self) -> i64 {
-        let mut longest = 0;
-        if let Self::Metric(metric) = self {
-            metric.for_each_range(&mut |range| longest = longest.max(range.range.range_ns));
-        }
-        longest
-    }
 }

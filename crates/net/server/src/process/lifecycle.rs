@@ -29,10 +29,6 @@ pub enum ServiceState {
     Starting,
     /// Serving.
     Running,
-    /// Shutting down.
-    Stopping,
-    /// Stopped normally.
-    Terminated,
     /// Stopped with an error.
     Failed,
 }

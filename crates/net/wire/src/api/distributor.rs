@@ -18,7 +18,7 @@ use crate::{
 /// Interface of a distributor for the others.
 #[async_trait]
 pub trait DistributorApi: Send + Sync + 'static {
-    /// Returns the rates at which tenants push to it. A distributor that does not know this answers [`RpcError::Invalid`].
+    /// Returns the rates at which tenants push to it.
     async fn demand(&self, request: pb::DemandRequest) -> Result<pb::DemandResponse, RpcError>;
 }
 

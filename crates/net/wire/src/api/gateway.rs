@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use tonic::{Request, Response, Status, transport::Channel};
+use tonic::{Request, Response, Status};
 
-use super::{Outgoing, OutgoingChannel, PeerChannel, unchanged};
+use super::{Outgoing, OutgoingChannel, PeerChannel};
 use crate::{
     MESSAGE_BYTES_MAX, RpcError,
     pb::{self, index_gateway_client, index_gateway_server},
@@ -29,11 +29,6 @@ pub trait GatewayApi: Send + Sync + 'static {
 pub struct GatewayGrpc(index_gateway_client::IndexGatewayClient<OutgoingChannel>);
 
 impl GatewayGrpc {
-    /// Creates a client of whichever process has the address, without an interceptor.
-    pub fn new(channel: Channel) -> Self {
-        Self::with_outgoing(PeerChannel::to_anyone(channel), unchanged)
-    }
-
     /// Creates a client that passes every call through `outgoing`.
     pub fn with_outgoing(channel: PeerChannel, outgoing: Outgoing) -> Self {
         let client = index_gateway_client::IndexGatewayClient::with_interceptor(channel, outgoing);

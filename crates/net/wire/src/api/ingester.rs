@@ -21,7 +21,7 @@ pub const TENANT_LIST_LEASE: Duration = Duration::from_secs(1);
 pub trait IngesterApi: Send + Sync + 'static {
     /// Appends batches. `Ok` means that all streams are durable, except those listed in the outcome.
     async fn push(&self, request: pb::PushBatches) -> Result<pb::PushOutcome, RpcError>;
-    /// Appends frames, with the same promise. An ingester that does not know them answers [`RpcError::Invalid`].
+    /// Appends frames, with the same promise.
     async fn push_frames(&self, request: pb::FramePush) -> Result<pb::PushOutcome, RpcError>;
     /// Tells a standby which of its frames this ingester owns, and which it has committed.
     async fn confirm(&self, request: pb::ConfirmRequest) -> Result<pb::ConfirmResponse, RpcError>;
@@ -39,7 +39,7 @@ pub trait IngesterApi: Send + Sync + 'static {
     }
     /// Streams new rows as they arrive.
     async fn tail(&self, request: pb::TailRequest) -> Result<RpcStream<pb::TailPart>, RpcError>;
-    /// Returns the request, to test the connection. An ingester that does not know this answers [`RpcError::Invalid`].
+    /// Returns the request, to test the connection.
     async fn probe(&self, request: pb::Padding) -> Result<pb::Padding, RpcError> {
         Ok(request)
     }
