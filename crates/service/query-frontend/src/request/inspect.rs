@@ -37,24 +37,3 @@ pub(crate) fn longest_range(expr: &MetricExpr) -> i64 {
     expr.for_each_range(&mut |aggregation| longest = longest.max(aggregation.range.range_ns));
     longest
 }
-
-#[cfg(test)]
-mod tests {
-    use skald_logql::Expr;
-
-    use super::*;
-
-    #[test]
-    fn properties_of_metric_queries() {
-        let table = [
-            (r#"sum(rate({a="b"}[5m]))"#, false),
-            (r#"sort(sum(rate({a="b"}[5m] offset 1m)))"#, true),
-            (r#"1 + sort_desc(rate({a="b"}[1m] offset -2m))"#, true),
-            ("vector(1)", false),
-        ];
-        for (text, ordered) in table {
-            let Expr::Metric(expr) = skald_logql::parse(text).unwrap() else { panic!("{text}") };
-            assert_eq!(expr.sorting().is_some(), ordered, "{text}");
-        }
-    }
-}

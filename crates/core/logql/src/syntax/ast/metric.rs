@@ -208,3 +208,22 @@ impl LabelReplace {
             .map_err(|error| format!("invalid regex in label_replace: {error}"))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::Expr;
+
+    #[test]
+    fn a_sort_is_found_at_any_depth() {
+        let table = [
+            (r#"sum(rate({a="b"}[5m]))"#, false),
+            (r#"sort(sum(rate({a="b"}[5m] offset 1m)))"#, true),
+            (r#"1 + sort_desc(rate({a="b"}[1m] offset -2m))"#, true),
+            ("vector(1)", false),
+        ];
+        for (text, ordered) in table {
+            let Expr::Metric(expr) = crate::parse(text).unwrap() else { panic!("{text}") };
+            assert_eq!(expr.sorting().is_some(), ordered, "{text}");
+        }
+    }
+}
