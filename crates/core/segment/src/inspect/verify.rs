@@ -1,10 +1,10 @@
 //! Verifies a whole object by checking every checksum and decoding every table and page.
 
-use std::{convert::Infallible, ops::Range};
+use std::convert::Infallible;
 
 use bytes::Bytes;
 
-use super::walk::{DamagedRows, Finding, Walk};
+use super::walk::{DamagedRows, Finding, Walk, check_filters, has_checksum};
 use crate::{
     encoding::format::HEADER,
     error::{Fault, SegmentError},
@@ -80,18 +80,4 @@ pub fn verify_checksums(entry: &SectionEntry, index: &SectionIndex, data: &[u8])
     }
     check_filters(data, entry, index, &mut faults);
     faults.into_iter().next().map_or(Ok(()), Err)
-}
-
-/// Checks the checksums of the text filters in a section's `data`.
-pub(super) fn check_filters(data: &[u8], entry: &SectionEntry, index: &SectionIndex, faults: &mut Vec<SegmentError>) {
-    let Some(filters) = &index.filters else { return };
-    for (part, range, crc) in filters.stripes() {
-        if !has_checksum(data, &range, crc) {
-            faults.push(Fault::Checksum.within(&entry.key, part, entry.data.start + range.start));
-        }
-    }
-}
-
-fn has_checksum(data: &[u8], range: &Range<u64>, crc: u32) -> bool {
-    data.get(range.start as usize..range.end as usize).is_some_and(|bytes| crc32fast::hash(bytes) == crc)
 }

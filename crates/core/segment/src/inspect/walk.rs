@@ -6,7 +6,6 @@ use std::ops::Range;
 use bytes::Bytes;
 use skald_model::{Rows, Timestamp};
 
-use super::verify::check_filters;
 use crate::{
     error::{Fault, SegmentError},
     indexes::{full_text::FullTextCheck, sketch},
@@ -138,4 +137,18 @@ fn unreadable(page: Option<u32>, span: (Timestamp, Timestamp), count: u64, error
     } else {
         Finding::NewerRows(error)
     }
+}
+
+/// Checks the checksums of the text filters in a section's `data`.
+pub(super) fn check_filters(data: &[u8], entry: &SectionEntry, index: &SectionIndex, faults: &mut Vec<SegmentError>) {
+    let Some(filters) = &index.filters else { return };
+    for (part, range, crc) in filters.stripes() {
+        if !has_checksum(data, &range, crc) {
+            faults.push(Fault::Checksum.within(&entry.key, part, entry.data.start + range.start));
+        }
+    }
+}
+
+pub(super) fn has_checksum(data: &[u8], range: &Range<u64>, crc: u32) -> bool {
+    data.get(range.start as usize..range.end as usize).is_some_and(|bytes| crc32fast::hash(bytes) == crc)
 }
