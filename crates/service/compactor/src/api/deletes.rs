@@ -100,7 +100,10 @@ fn restrict_query(query: String, bound: &Bound, settings: &DemoteLabels) -> Resu
     if bound.is_open() {
         return Ok(query);
     }
-    let query = bound.query(&query).map_err(|error| bad_request(error.to_string()))?;
+    // `Bound::query` would give the request the meaning that it has as a query.
+    let mut log = parse_stored(&query).map_err(|error| bad_request(error.to_string()))?;
+    bound.apply_to(&mut log);
+    let query = log.to_string();
     if covers(bound, &query, settings) {
         return Ok(query);
     }
@@ -326,6 +329,13 @@ mod tests {
     #[test]
     fn a_stored_request_with_the_name_of_an_alias_stays_visible() {
         assert!(covers(&Bound::parse("{app=`x`}").unwrap(), "{app=`x`} | __search__!=`y`", &Default::default()));
+    }
+
+    #[test]
+    fn a_selector_changes_no_stage_of_a_request() {
+        let (bound, stages) = (Bound::parse("{env=`prod`}").unwrap(), r#"| json | __error__="" | status>=500"#);
+        let restricted = restrict_query(format!("{{app=`x`}} {stages}"), &bound, &DemoteLabels::default()).unwrap();
+        assert_eq!(restricted, format!(r#"{{app="x", env="prod"}} {stages}"#));
     }
 
     #[test]
