@@ -89,6 +89,7 @@ impl Manager {
             self.ensure_running(key, definition, &view);
         }
         self.shared.notifier.close_idle();
+        self.shared.notifier.update_webhooks();
         self.shared.remote.close_idle();
         *self.shared.in_effect.lock() = rules;
         self.has_loaded = reloaded.time > 0;

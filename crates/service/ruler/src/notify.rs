@@ -203,23 +203,32 @@ impl Notifier {
             alerts.into_iter().filter_map(|alert| alert.relabeled(tenant, config)).map(Arc::new).collect();
         let mut tenants = self.tenants.lock();
         let state = tenants.entry(tenant.clone()).or_default();
-        if state.config.as_ref() != Some(config) {
-            // The credentials may have changed, so all clients are recreated. The change may be what ends an outage.
-            let waiting = state.webhook.as_ref().map(AlertQueue::take_all).unwrap_or_default();
-            *state = Tenant {
-                config: Some(config.clone()),
-                targets: self.targets(tenant, config),
-                webhook: self.webhook_parts(tenant, config).map(|parts| AlertQueue::start(parts, &self.senders)),
-            };
-            if let Some(webhook) = &state.webhook {
-                webhook.push(&waiting);
-            }
-        }
+        self.configure(tenant, config, state);
         for target in &state.targets {
             target.push(&alerts);
         }
         if let Some(webhook) = &state.webhook {
             webhook.push(&alerts);
+        }
+    }
+
+    /// Replaces the tenant's receivers if `config` has changed. Its credentials may have, so all clients are recreated.
+    fn configure(&self, tenant: &TenantId, config: &AlertmanagerConfig, state: &mut Tenant) {
+        if state.config.as_ref() == Some(config) {
+            return;
+        }
+        let webhook = self.webhook_parts(tenant, config).map(|parts| AlertQueue::start(parts, &self.senders));
+        // The change may be what ends an outage.
+        if let Some((old, new)) = state.webhook.as_ref().zip(webhook.as_ref()) {
+            new.push(&old.take_all());
+        }
+        *state = Tenant { config: Some(config.clone()), targets: self.targets(tenant, config), webhook };
+    }
+
+    /// Applies changed settings of webhooks. Otherwise a backlog would be posted to its old address until the next alert.
+    pub(crate) fn update_webhooks(&self) {
+        for (tenant, state) in self.tenants.lock().iter_mut().filter(|(_, state)| state.webhook.is_some()) {
+            self.configure(tenant, self.config(&self.limits.for_tenant(tenant)), state);
         }
     }
 

@@ -38,7 +38,21 @@ pub(super) struct Backlog {
     /// The events that the webhook has accepted, with the time at which it did.
     accepted: HashMap<u64, Instant>,
     /// The latest last.
-    given_up: VecDeque<(Instant, GivenUp)>,
+    losses: VecDeque<Loss>,
+}
+
+/// The events of one rule that were given up. A resend that is given up again is the same event.
+struct Loss {
+    name: String,
+    events: HashSet<u64>,
+    /// The time of the last.
+    time: Timestamp,
+}
+
+impl Loss {
+    fn is_recent(&self) -> bool {
+        Timestamp::now().duration_since(self.time).unsigned_abs() < GIVEN_UP_KEPT
+    }
 }
 
 impl Backlog {
@@ -71,30 +85,44 @@ impl Backlog {
         self.remove(batch);
         self.accepted.retain(|_, at| at.elapsed() < REPEAT_INTERVAL);
         let room = REMEMBERED_MAX - self.accepted.len();
-        self.accepted.extend(batch.iter().take(room).map(|alert| (event(alert), Instant::now())));
+        let events = Vec::from_iter(batch.iter().map(|alert| event(alert)));
+        self.accepted.extend(events.iter().take(room).map(|&event| (event, Instant::now())));
+        self.losses.retain_mut(|loss| {
+            for event in &events {
+                loss.events.remove(event);
+            }
+            !loss.events.is_empty()
+        });
     }
 
     /// Removes the events of `batch` that still wait, and returns their number. A resend may bring them back.
     pub(super) fn give_up(&mut self, batch: &[Arc<WireAlert>]) -> usize {
         let removed = self.remove(batch);
-        let time = format!("{:.3}", Timestamp::now());
+        self.losses.retain(Loss::is_recent);
         // The sender of a test message learns its result.
         for alert in removed.iter().filter(|alert| alert.reporter.is_none()) {
-            let alert = cut(name_of(alert).to_owned(), NAME_BYTES_MAX);
-            let known = self.given_up.iter().position(|(_, it)| it.alert == alert);
-            let before = known.and_then(|at| self.given_up.remove(at)).filter(|(at, _)| at.elapsed() < GIVEN_UP_KEPT);
-            let messages = before.map_or(0, |(_, it)| it.messages) + 1;
-            self.given_up.push_back((Instant::now(), GivenUp { alert, messages, time: time.clone() }));
-            if self.given_up.len() > GIVEN_UP_MAX {
-                self.given_up.pop_front();
+            let name = cut(name_of(alert).to_owned(), NAME_BYTES_MAX);
+            let known = self.losses.iter().position(|loss| loss.name == name).and_then(|at| self.losses.remove(at));
+            let mut events = known.map(|loss| loss.events).unwrap_or_default();
+            if events.len() < REMEMBERED_MAX {
+                events.insert(event(alert));
+            }
+            self.losses.push_back(Loss { name, events, time: Timestamp::now() });
+            if self.losses.len() > GIVEN_UP_MAX {
+                self.losses.pop_front();
             }
         }
         removed.len()
     }
 
-    /// Returns the rules whose events were given up recently.
+    /// Returns the rules whose events were given up recently, and have not arrived since.
     pub(super) fn given_up(&self) -> Vec<GivenUp> {
-        self.given_up.iter().filter(|(at, _)| at.elapsed() < GIVEN_UP_KEPT).map(|(_, it)| it.clone()).collect()
+        let shown = |Loss { name, events, time }: &Loss| GivenUp {
+            alert: name.clone(),
+            messages: events.len() as u64,
+            time: format!("{time:.3}"),
+        };
+        self.losses.iter().filter(|loss| loss.is_recent()).map(shown).collect()
     }
 
     pub(super) fn take_all(&mut self) -> Vec<Arc<WireAlert>> {

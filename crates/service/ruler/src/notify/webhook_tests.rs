@@ -94,6 +94,8 @@ async fn the_backlog_goes_to_a_corrected_address() {
     notifier.send(&tenant, vec![alert("A", true)]);
     wait_for("an attempt", || notifier.deliveries(&tenant).pop()).await;
     notifier.defaults = config;
+    notifier.update_webhooks();
+    assert_eq!(messages(&webhook, 1).await, ["A firing"]);
     notifier.send(&tenant, vec![alert("A", false)]);
     assert_eq!(messages(&webhook, 2).await, ["A firing", "A resolved"]);
 }
@@ -114,4 +116,19 @@ fn a_full_backlog_gives_up_its_oldest_events_and_names_them() {
     assert_eq!(dropped, [0, 0, 0, 1, 1]);
     assert_eq!(Vec::from_iter(backlog.given_up().into_iter().map(|it| (it.alert, it.messages))), [("A".to_owned(), 2)]);
     assert_eq!(Vec::from_iter(backlog.alerts.iter().map(|alert| &alert.labels["alertname"])), ["B", "C"]);
+}
+
+#[test]
+fn a_refused_event_counts_once_and_only_until_a_resend_arrives() {
+    let mut backlog = Backlog::default();
+    let batch = [("A", true), ("A", false), ("B", true)].map(|(name, is_firing)| Arc::new(alert(name, is_firing)));
+    let counts = |backlog: &Backlog| Vec::from_iter(backlog.given_up().iter().map(|it| it.messages));
+    for _ in 0..3 {
+        backlog.add_events(&batch, 10);
+        assert_eq!(backlog.give_up(&batch), 3);
+    }
+    assert_eq!(counts(&backlog), [2, 1]);
+    backlog.add_events(&batch[1..], 10);
+    backlog.accept(&batch[1..]);
+    assert_eq!(counts(&backlog), [1]);
 }
