@@ -297,6 +297,40 @@ async fn alerts_of_earlier_releases_are_edited_and_those_written_by_hand_are_not
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn each_count_of_a_sum_is_zero_without_lines_and_the_interval_follows_the_window() -> Result<()> {
+    let server = Skald::start(&[]).await?;
+    server.push(&[("app", "a")], &[(0, "x")]).await?;
+    let query = r#"sum(count_over_time({app="a"}[1m])) + (sum(count_over_time({app="silent"}[1m])) * 2)"#;
+    let browser = Browser::start(1280, 900).await?;
+    browser.open(&server.url()).await?;
+    browser.search(query).await?;
+    browser.double_click("#alert", "").await?;
+    browser.shows("#preview", "It would have fired 1 time").await?;
+    ensure!(browser.value("document.querySelectorAll('dialog').length").await? == 1, "a double click opens two");
+    save_as(&browser, "Sum").await?;
+    let interval = async || {
+        anyhow::Ok(get(&server, "loki/api/v1/rules/searches?format=json").await?["searches"][0]["interval"].take())
+    };
+    ensure!(interval().await? == "30s", "the interval of a short window");
+
+    browser.open(&format!("{}/?view=rules", server.url())).await?;
+    edit(&browser, "Sum").await?;
+    let (_, edited) = shown(&browser).await?;
+    ensure!(edited == query, "{edited}");
+    set(&browser, "Window", "1d").await?;
+    finish_edit(&browser).await?;
+    ensure!(interval().await? == "1m", "the interval of a long window");
+
+    edit(&browser, "Sum").await?;
+    set(&browser, "Query", &query.replace("sum(", "sum by (app) (")).await?;
+    set(&browser, "Condition", "below").await?;
+    set(&browser, "Series", "the total").await?;
+    let (_, total) = shown(&browser).await?;
+    ensure!(total == query, "{total}");
+    browser.has_no_problems().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_start_page_says_what_keeps_alerts_from_arriving() -> Result<()> {
     let mut server = Skald::start(&[QUICK]).await?;
     server.push(&[("app", "a")], &[(0, "no JSON")]).await?;
@@ -347,6 +381,8 @@ async fn fresh_lines_count_in_the_preview_and_a_saved_search_keeps_its_name_and_
     browser.click("#alert", "").await?;
     browser.shows("#preview", "It would fire now. It would have fired 1 time").await?;
     save_as(&browser, "Fresh").await?;
+    set(&browser, "Threshold", "-1").await?;
+    browser.shows("#preview", "cannot be negative").await?;
     set(&browser, "Threshold", "1").await?;
     browser.shows("#preview", "It would not have fired").await?;
     ensure!(browser.value("document.querySelector('.submit p').innerText").await? == "", "it still says Saved");

@@ -77,6 +77,12 @@ async fn no_user_sees_the_lines_of_another_tenant_or_the_history_of_another_user
         ensure!(browser.value(traces).await? == false, "{tenant} falls back, or is stored");
     }
     browser.value(r#"localStorage.setItem('skald.history.mail', '[{"query": "of nobody"}]')"#).await?;
+    browser.search("{app=`a`} |= `of`").await?;
+    // A reload would otherwise show the user's own tenant.
+    browser.until("location.search.includes('%60of%60') && location.search.includes('tenant=')").await?;
+    browser.click("#notice button", "mail").await?;
+    browser.shows("#lines", "of mail").await?;
+    browser.run("history.back()").await?;
     browser.click("#notice button", "mail").await?;
     browser.shows("#lines", "of mail").await?;
     browser.click("#recent", "").await?;

@@ -15,6 +15,7 @@ import {
   oneLine,
   operation,
   windowsIn,
+  withOperands,
   withWindows,
 } from './shape.js';
 
@@ -58,8 +59,8 @@ export function valuesOf({ name, rules }) {
 function asLines(expr) {
   const { left = '', name = '', right = '' } = comparison(expr) ?? {};
   const threshold = numberIn(right);
-  const isSilence = name === '==' && threshold === 0 && withoutZero(left) !== left;
-  const sum = call(isSilence ? withoutZero(left) : left);
+  const isSilence = name === '==' && threshold === 0 && withoutZeros(left) !== left;
+  const sum = call(isSilence ? withoutZeros(left) : left);
   const count = sum?.name === 'sum' && (sum.isByNothing || !sum.hasGrouping) ? call(sum.argument) : undefined;
   if (count?.name !== 'count_over_time' || !(isSilence || (name === '>' && threshold >= 0))) return undefined;
   const [window] = windowsIn(count.argument);
@@ -75,7 +76,7 @@ function asMetric(expr) {
   if ((name !== '>' && name !== '<') || Number.isNaN(threshold)) return undefined;
   const inner = asMetric(left);
   return {
-    query: inner?.query ?? withoutZero(left),
+    query: inner?.query ?? withoutZeros(left),
     kind: name === '>' ? 'above' : 'below',
     threshold,
     window: WINDOW_MS,
@@ -84,26 +85,31 @@ function asMetric(expr) {
   };
 }
 
-/** @param {string} query */
-function withoutZero(query) {
-  const found = operation(query);
-  const vector = found?.name === 'or' ? call(found.right) : undefined;
-  return found && vector?.name === 'vector' && numberIn(vector.argument) === 0 && countIn(found.left)
-    ? found.left
-    : query;
+/** Undoes `withZeros`. A query that is no count, such as a ratio, keeps its zeros. @param {string} query */
+function withoutZeros(query) {
+  /** @param {string} text @returns {string} */
+  const strip = (text) => {
+    const found = operation(text);
+    if (!found) return text;
+    const vector = found.name === 'or' ? call(found.right) : undefined;
+    const isZero = vector?.name === 'vector' && numberIn(vector.argument) === 0;
+    return isZero ? strip(found.left) : withOperands(found, strip);
+  };
+  const stripped = strip(query);
+  return countIn(stripped) ? stripped : query;
 }
 
 /** Makes each count 0 while it has no lines. @param {string} query of a single count @returns {string} */
 function withZeros(query) {
   const found = operation(query);
-  if (found) return `(${withZeros(found.left)} ${found.name} ${withZeros(found.right)})`;
-  return countIn(query) ? `(${bare(query)} or vector(0))` : query;
+  if (found) return withOperands(found, withZeros);
+  return countIn(query) ? `${bare(query)} or vector(0)` : query;
 }
 
 /** Returns the metric query, with its window. @param {Values} values */
 export function measured({ query, window }) {
   const text = withVariables(query, duration(window), duration(window)).text;
-  return findsLines(text) ? counting(text, '', duration(window)) : withoutZero(bare(text));
+  return findsLines(text) ? counting(text, '', duration(window)) : withoutZeros(bare(text));
 }
 
 /** Returns whether the user must choose between the total and one series. @param {Values} values */
@@ -114,12 +120,18 @@ export function needsOneSeries(values) {
 
 /** Returns the query of the total, or of the series with these `labels`. @param {string} query @param {Record<string, string>} [labels] */
 export function narrowed(query, labels) {
-  const text = withoutZero(bare(query));
+  const text = withoutZeros(bare(query));
   const names = labels ? new Set([...groupedBy(text), ...Object.keys(labels)]) : [];
   const filters = [...names].map((name) => ` | ${name}=${quote(labels?.[name] ?? '')} `).join('');
-  const filtered = withWindows(text, (window) => filters + window);
-  const outer = call(filtered);
-  return `sum(${bare(outer?.name === 'sum' ? outer.argument : filtered)})`;
+  return summed(withWindows(text, (window) => filters + window));
+}
+
+/** Sums each count apart, because `a + b` lacks the series that only one of them has. @param {string} query @returns {string} */
+function summed(query) {
+  const found = operation(query);
+  if (found) return withOperands(found, summed);
+  const outer = call(query);
+  return outer ? `sum(${bare(outer.name === 'sum' ? outer.argument : query)})` : query;
 }
 
 /** Returns the rule's expression, and the part that it compares. Throws why there is none. @param {Values} values */
@@ -127,19 +139,27 @@ export function expressionOf(values) {
   const { kind, threshold } = values;
   const query = measured(values);
   if (Number.isNaN(threshold) && kind !== 'none') throw new Error('Enter a threshold.');
+  if (kind === 'more' && threshold < 0) throw new Error('A number of lines cannot be negative.');
   if (comparison(query)) throw new Error('Remove the comparison from the query, and set it as the condition.');
   if (needsOneSeries(values))
     throw new Error('A series without lines vanishes, so it is never below. Choose the total or one series.');
   if (shortestWindow(query) < SECOND_MS) throw new Error('A window must be a second or longer.');
   const firesAtZero = kind === 'none' || (kind === 'below' ? threshold > 0 : threshold < 0);
+  // In `a + b`, a count without lines would also take the other count away.
+  const needsZeros = firesAtZero || operation(query);
   // A line break ends a comment in the query.
-  const value = firesAtZero && countIn(query) === 'single' ? withZeros(query) : `(${query}\n)`;
+  const value = needsZeros && countIn(query) === 'single' ? `(${withZeros(query)})` : `(${query}\n)`;
   return { value, expr: kind === 'none' ? `${value} == 0` : `${value} ${kind === 'below' ? '<' : '>'} ${threshold}` };
 }
 
 /** @param {string} query */
 export function shortestWindow(query) {
   return Math.min(...windowsIn(query).map(({ ms }) => ms || Infinity));
+}
+
+/** Windows overlap by half, so that a line also counts if it arrives just after an evaluation. @param {string} query */
+function longestInterval(query) {
+  return Math.max(1, Math.floor(shortestWindow(query) / 2 / SECOND_MS)) * SECOND_MS;
 }
 
 /** Annotations are templates, so neither the name nor the query goes into one. @param {Values} values */
@@ -160,9 +180,10 @@ export async function groupOf(name, values, before) {
     ask('loki/api/v1/format_query', { query: expressionOf(values).expr }),
     ask('loki/api/v1/alerts/test', {}),
   ]);
-  // Windows overlap by half, so that a line also counts if it arrives just after an evaluation.
-  const half = Math.max(1, Math.floor(shortestWindow(expr) / 2 / SECOND_MS)) * SECOND_MS;
-  const interval = duration(Math.min(half, lengthOf(before?.interval ?? '') || Math.ceil(seconds * SECOND_MS) || half));
+  const earlier = lengthOf(before?.interval ?? '');
+  // The interval that a short window has needed would be wasteful for a long one.
+  const chosen = earlier === longestInterval(before?.rules[0].expr ?? '') ? NaN : earlier;
+  const interval = duration(Math.min(longestInterval(expr), chosen || Math.ceil(seconds * SECOND_MS) || Infinity));
   const { lines: _, ...kept } = before?.rules[0].annotations ?? {};
   const annotations = {
     ...(values.kind !== 'none' && { [LINK]: 'lines' }),

@@ -55,6 +55,16 @@ export function operation(query) {
   return found && { left: bare(text.slice(0, found.start)), name: found.text, right: bare(text.slice(found.end)) };
 }
 
+/**
+ * Prints an operation with changed operands.
+ *
+ * @param {{ left: string, name: string, right: string }} found @param {(operand: string) => string} change
+ */
+export function withOperands({ left, name, right }, change) {
+  const operands = [left, right].map(change);
+  return operands.map((operand) => (operation(operand) ? `(${operand})` : operand)).join(` ${name} `);
+}
+
 /** Returns the operation if `query` ends in a comparison with a number. @param {string} query */
 export function comparison(query) {
   const found = operation(query);

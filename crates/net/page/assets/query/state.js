@@ -73,6 +73,9 @@ export function write(state) {
     if (value !== DEFAULTS[/** @type {keyof State} */ (name)])
       parameters.set(name, value === true ? '1' : String(value));
   }
+  // A link's tenant stays until it is accepted or replaced. Otherwise a reload would show the lines of another.
+  const tenant = new URLSearchParams(location.search).get('tenant');
+  if (tenant) parameters.set('tenant', tenant);
   const search = parameters.toString();
   return location.pathname + (search && `?${search}`);
 }

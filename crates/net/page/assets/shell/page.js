@@ -94,6 +94,7 @@ export class Page {
     addEventListener('popstate', () => {
       const state = read(location.search);
       closePopups();
+      takeLinkedTenant();
       if (state.query !== this.state.query) this.replaceText(state.query);
       this.state = state;
       this.run();

@@ -9,7 +9,7 @@ import { columnsOf, REFRESH_SECONDS } from '../query/state.js';
 import { isSearch } from '../query/words.js';
 import { rangePanel } from '../time/range.js';
 import { describe, duration } from '../time/time.js';
-import { copy, el, show } from './dom.js';
+import { copy, el, ignoreRepeats, show } from './dom.js';
 import { buttons, parts, refresh, toggleFields } from './frame.js';
 import { more } from './more.js';
 import { chooser, menu, popup } from './popup.js';
@@ -22,6 +22,7 @@ export function connectTools(page) {
   connectHeader(page);
   connectViews(page);
   connectMenu(page);
+  ignoreRepeats(buttons.alert);
   for (const button of [buttons.save, buttons.alert]) runTypedTextFirst(button, page);
   popup(buttons.save, 'Save this search', () => [saveForm(page.sent(), page.state)]);
   buttons.alert.addEventListener('click', async () => (await import('../alerts/alert.js')).alertOn(page.logql));
