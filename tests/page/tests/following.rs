@@ -116,6 +116,7 @@ async fn nginx(frontend: &str) -> Result<([SocketAddr; 2], Child, TempDir)> {
            map $http_upgrade $connection_upgrade {{ default upgrade; '' ''; }}
            server {{ listen {gateway}; location / {{
              proxy_pass {frontend}; proxy_http_version 1.1; proxy_buffering off; proxy_set_header Host $host;
+             proxy_set_header X-Forwarded-Host $http_host;
              proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection $connection_upgrade; }} }}
            server {{ listen {plain}; location / {{ proxy_pass {frontend}; }} }} }}",
         folders.concat()
