@@ -287,7 +287,9 @@ impl Notifier {
         for counter in [&self.metrics.sent, &self.metrics.dropped, &self.metrics.errors] {
             drop(counter.get_or_create(&user(tenant)));
         }
-        drop(self.metrics.alertmanagers.get_or_create(&user(tenant)));
+        for gauge in [&self.metrics.alertmanagers, &self.metrics.queued] {
+            drop(gauge.get_or_create(&user(tenant)));
+        }
         let parts = self.alertmanager_parts(tenant, config).into_iter();
         parts.map(|parts| Target::start(parts, &self.senders, &self.discovery)).collect()
     }
