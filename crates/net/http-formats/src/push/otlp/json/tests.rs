@@ -74,6 +74,8 @@ fn fields_and_attributes_of_every_form() {
         (r#""attributes":{"a":1.0,"b":{"boolValue":true}}"#, "a=1.0 b=true"),
         (r#""attributes":[{"key":7,"value":"x"},null,{"key":"k"},5,{"a":"b"}]"#, r#"7=x k= =5 ={"a":"b"}"#),
         (r#""attributes":[{"key":"m","value":{"kvlistValue":{"values":[{"key":"n","value":1}]}}}]"#, "m.n=1"),
+        (r#""attributes":[{"key":"m","value":{"kvlistValue":{"x":2,"values":[{"key":"n","value":1}]}}}]"#, "m.n=1"),
+        (r#""attributes":[{"key":"m","value":{"kvlistValue":{"n":1}}}]"#, "m.n=1"),
     ] {
         let text = format!(r#"{{"timeUnixNano":"5","body":{{"stringValue":"x"}},{member}}}"#);
         assert_eq!(of_records(&text), (format!("5:x {expect}"), String::new()), "{member}");

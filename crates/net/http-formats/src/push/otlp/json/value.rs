@@ -103,10 +103,14 @@ fn map<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<Attributes<'a>, Push
         return attributes(reader, depth);
     }
     let allowance = reader.allowance;
-    let mut out = Vec::new();
+    let (mut values, mut plain) = (None, Vec::new());
     reader.members(|reader, name| match &*name {
-        "values" => attributes(reader, depth)?.into_iter().try_for_each(|pair| allowance.push(&mut out, pair)),
-        _ => allowance.push(&mut out, (name, any_value(reader, depth)?)),
+        "values" => {
+            let values = values.get_or_insert_default();
+            attributes(reader, depth)?.into_iter().try_for_each(|pair| allowance.push(values, pair))
+        }
+        _ => allowance.push(&mut plain, (name, any_value(reader, depth)?)),
     })?;
-    Ok(out)
+    // OTLP requires a receiver to ignore unknown fields, so members beside `values` are no data.
+    Ok(values.unwrap_or(plain))
 }
