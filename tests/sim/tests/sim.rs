@@ -113,13 +113,13 @@ fn recorded_seeds(variant: Variant) -> [u64; CAUGHT_MIN] {
         Variant::NoCommitVector => [0, 1],
         Variant::CollectSeals => [0, 1],
         Variant::DeleteBeforeCommit => [0, 1],
-        Variant::CollectYoungOrphans => [3, 4],
-        Variant::StepFromOldView => [29, 43],
+        Variant::CollectYoungOrphans => [0, 4],
+        Variant::StepFromOldView => [46, 68],
         Variant::TwoRootsPerGeneration => [0, 1],
-        Variant::AskReplicaSetOnly => [0, 2],
-        Variant::DropLeaversWatermark => [1, 20],
+        Variant::AskReplicaSetOnly => [0, 3],
+        Variant::DropLeaversWatermark => [2, 6],
         Variant::ExpireEarly => [0, 1],
-        Variant::ShowExpired => [0, 1],
+        Variant::ShowExpired => [1, 2],
         Variant::ShowDeleted => [29, 32],
     }
 }
