@@ -93,7 +93,7 @@ struct Tested {
     is_searched: bool,
 }
 
-/// Where the values of a tested column are.
+/// The source of a tested column's values.
 enum Place {
     /// The position of a member among the used paths.
     Member(usize),
