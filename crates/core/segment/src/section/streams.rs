@@ -111,7 +111,17 @@ impl StreamIndex {
     /// # Errors
     /// If they are corrupt.
     pub fn decode_block(&self, number: usize, stored: &Bytes) -> Result<StreamBlock, SegmentError> {
-        self.block(number, stored).map_err(|fault| self.fail(fault, &self.blocks[number].0))
+        self.block(number, stored).map(StreamBlock::packed).map_err(|fault| self.fail(fault, &self.blocks[number].0))
+    }
+
+    /// Decodes the `stored` bytes of a block and [unpacks](Self::unpack) it, with one decompression of its local texts.
+    ///
+    /// # Errors
+    /// If they are corrupt, or its labels exceed the limit of readers.
+    pub fn decode_unpacked_block(&self, number: usize, stored: &Bytes) -> Result<StreamBlock, SegmentError> {
+        let mut block = self.block(number, stored).map_err(|fault| self.fail(fault, &self.blocks[number].0))?;
+        self.unpack(number, &mut block)?;
+        Ok(block)
     }
 
     /// Decompresses the local texts of the block `number`. Otherwise each table does so when it first needs them.
@@ -142,10 +152,8 @@ impl StreamIndex {
         for number in 0..self.lookup.len() {
             self.decode_lookup(number, &self.cut(region, &self.lookup_part(number)))?;
         }
-        let mut blocks = self.all_blocks(region)?;
-        for (number, block) in blocks.iter_mut().enumerate() {
-            self.unpack(number, block)?;
-        }
+        let decode = |number| self.decode_unpacked_block(number, &self.cut(region, &self.block_part(number)));
+        let blocks = (0..self.blocks.len()).map(decode).collect::<Result<Vec<_>, _>>()?;
         let streams = self.assemble(blocks.into_iter().enumerate());
         streams.check().map_err(|fault| fault.within(&self.section, "streams table", self.offset))?;
         Ok(streams)

@@ -26,11 +26,15 @@ impl StreamBlock {
         Self { codes: Arc::new(codes), stored_texts: None, texts: OnceLock::new() }
     }
 
-    /// Creates a block whose local texts stay compressed. They are checked now, because no later use of a label can fail.
+    /// Creates a block with local texts. They are decompressed and checked now, because no later use of a label can fail.
     pub(crate) fn decode(codes: Codes, stored_texts: Option<Block>) -> Result<Self, Fault> {
         let block = Self { stored_texts, ..Self::new(codes) };
-        block.decode_texts()?;
-        Ok(block)
+        Ok(Self { texts: Arc::new(block.decode_texts()?).into(), ..block })
+    }
+
+    /// Returns the block without its decompressed texts. It must not have been [unpacked](Self::unpack).
+    pub(crate) fn packed(self) -> Self {
+        Self { texts: OnceLock::new(), ..self }
     }
 
     /// True if its local texts are still compressed.

@@ -163,10 +163,14 @@ fn decode(
     if kind == Kind::Lookup {
         return Ok(Decoded::Lookup(parts.decode_lookup(number, &stored)?));
     }
-    let mut block = packed.map_or_else(|| parts.decode_block(number, &stored), Ok)?;
-    if kind == Kind::UnpackedBlock {
-        parts.unpack(number, &mut block)?;
-    }
+    let block = match (kind, packed) {
+        (Kind::UnpackedBlock, Some(mut block)) => {
+            parts.unpack(number, &mut block)?;
+            block
+        }
+        (Kind::UnpackedBlock, None) => parts.decode_unpacked_block(number, &stored)?,
+        _ => parts.decode_block(number, &stored)?,
+    };
     Ok(Decoded::Block(block))
 }
 
