@@ -7,6 +7,6 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'Prometheus does not reach {{ $labels.instance }}.'
+          summary: 'Prometheus cannot scrape {{ $labels.instance }}.'
           description: Its other alerts cannot fire. Check `docker compose ps --all`, and the log of that service.
           runbook: docs/runbooks.md#skaldcomponentdown

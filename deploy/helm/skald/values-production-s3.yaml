@@ -28,7 +28,8 @@ networkPolicy: {enabled: true}
 # kube-prometheus-stack ignores ServiceMonitors and PrometheusRules unless this label has the name of its Helm release.
 monitoring:
   serviceMonitor: {enabled: true, labels: &prometheus {release: kube-prometheus-stack}}
-  rules: {enabled: true, labels: *prometheus}
+  # For links that a pager can open, set runbookUrl to the web address of your copy of docs/runbooks.md.
+  rules: {enabled: true, labels: *prometheus, runbookUrl: ""}
   dashboard: {enabled: true}
 
 config:

@@ -400,8 +400,9 @@ monitoring:
   serviceMonitor: {enabled: false, interval: 15s, labels: {}}
   # -- PrometheusRule with the alerts of `files/rules.yaml`. It needs `labels`, as `serviceMonitor` does. If
   # `serviceMonitor` is enabled, each component also gets an alert that fires when it is down. Jobs with a schedule get
-  # one that needs kube-state-metrics.
-  rules: {enabled: false, labels: {}}
+  # one that needs kube-state-metrics. Set `runbookUrl` to the web address of your copy of `docs/runbooks.md`: each alert
+  # then has the link `runbook_url` in place of the path `runbook`.
+  rules: {enabled: false, labels: {}, runbookUrl: ""}
   # -- The overview dashboard as a ConfigMap that Grafana's sidecar picks up.
   dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}
 

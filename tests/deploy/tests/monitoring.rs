@@ -184,6 +184,27 @@ fn every_alert_links_to_a_runbook_and_every_runbook_has_an_alert() -> Result<()>
 }
 
 #[test]
+fn every_alert_of_the_chart_links_to_the_published_runbooks() -> Result<()> {
+    let with_url = |url: &str| {
+        let url = format!("monitoring.rules.runbookUrl={url}");
+        render(&["-f", PRODUCTION, "--set", "jobs.a.args={ready},jobs.a.schedule=@daily", "--set", &url])
+    };
+    let url = "https://git.example.com/skald/docs/runbooks.md?plain=0&at=$1";
+    let rendered = with_url(url)?;
+    for name in ["skald", "skald-components", "skald-jobs"] {
+        let rules = Rules::deserialize(&find(&rendered, "PrometheusRule", name)?.0["spec"])?;
+        for Rule { alert, annotations, .. } in rules.groups.into_iter().flat_map(|group| group.rules) {
+            let link = format!("{url}#{}", alert.to_lowercase());
+            ensure!(annotations.get("runbook_url") == Some(&link), "{alert}: {annotations:?}");
+        }
+    }
+    for wrong in ["docs/runbooks.md", "https://git.example.com/runbooks.md#top"] {
+        ensure!(with_url(wrong).is_err(), "{wrong} is accepted");
+    }
+    Ok(())
+}
+
+#[test]
 fn alerts_fire_only_when_they_should() -> Result<()> {
     let mut promtool = Command::new("promtool");
     promtool.args(["test", "rules", "tests/deploy/alerts.yaml"]).current_dir(root());

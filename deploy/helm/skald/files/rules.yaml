@@ -1,5 +1,5 @@
 # The core alerts, each with advice on what to check. The selectors name no job, so the rules cover
-# every Skald that this Prometheus scrapes.
+# every Skald that this Prometheus scrapes. The chart's monitoring.rules.runbookUrl turns each `runbook` into a URL.
 groups:
   - name: skald-requests
     rules:
@@ -10,15 +10,15 @@ groups:
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.job }} answers {{ $labels.route }} with errors'
-          description: '{{ printf "%.1f" $value }} % of requests fail with 5xx; the process logs the reason.'
+          summary: '{{ $labels.job }} has a high error rate on {{ $labels.route }}'
+          description: '{{ printf "%.1f" $value }} % of requests fail with 5xx. The process logs the reason.'
           runbook: docs/runbooks.md#skaldrequesterrors
       - alert: SkaldRequestPanics
         expr: sum by (namespace, job) (increase(loki_panic_total[10m])) > 0
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.job }} has panicked'
-          description: 'A defect. The log holds the panic, and the request id or the task that was restarted.'
+          description: 'This is a bug in Skald. The log has the panic message, and the request ID or the task that was restarted.'
           runbook: docs/runbooks.md#skaldrequestpanics
       - alert: SkaldPushesSlow
         expr: |
@@ -27,8 +27,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'One push in a hundred takes longer than {{ printf "%.1f" $value }} s'
-          description: 'Look at the disks of the ingesters (every push waits for one fdatasync) and at their CPU.'
+          summary: 'The p99 latency of pushes is {{ printf "%.1f" $value }} s'
+          description: 'Check the disk latency of the ingesters, since every push waits for an fdatasync, and then their CPU usage.'
           runbook: docs/runbooks.md#skaldpushesslow
       - alert: SkaldQueriesWait
         expr: |
@@ -37,8 +37,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'Parts of queries wait {{ printf "%.0f" $value }} s for a querier'
-          description: 'Too few queriers, or one tenant with very many queries: see the queue by tenant.'
+          summary: 'The p95 queue time of query tasks is {{ printf "%.0f" $value }} s'
+          description: 'There are too few queriers, or one tenant sends very many queries. Check the queue length by tenant.'
           runbook: docs/runbooks.md#skaldquerieswait
       - alert: SkaldNoQueriers
         expr: sum by (namespace, job) (loki_query_scheduler_connected_querier_clients) == 0
@@ -46,7 +46,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'No querier is connected to {{ $labels.job }}'
-          description: 'No query can be answered. Are the queriers ready, and do they see the scheduler ring?'
+          description: 'All queries fail. Check that the queriers are ready, and that their /scheduler/ring lists the schedulers.'
           runbook: docs/runbooks.md#skaldnoqueriers
       - alert: SkaldDependencyFails
         expr: count by (namespace, job, dependency) (skald_dependency_up == 0) > 0
@@ -54,7 +54,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The dependency {{ $labels.dependency }} fails for {{ $value }} processes of {{ $labels.job }}'
-          description: 'Their page /status gives the cause. Peers that are better off do their work meanwhile.'
+          description: 'Their /status page gives the cause. Their work fails over to healthier peers, if there are any.'
           runbook: docs/runbooks.md#skalddependencyfails
   - name: skald-write
     rules:
@@ -63,8 +63,8 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $value }} ingesters are in the ring but silent'
-          description: 'With one more gone, pushes and queries fail. Bring it back with its volume; if that is lost for good, forget it at /ring.'
+          summary: '{{ $value }} ingesters are unhealthy in the ring'
+          description: 'If one more goes down, pushes and queries can fail. Restart the ingester with its volume. If the volume is lost, forget the ingester at /ring.'
           runbook: docs/runbooks.md#skaldingesterunhealthy
       - alert: SkaldTooFewZones
         expr: max by (namespace) (skald_ring_missing_zones) > 0
@@ -80,14 +80,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} refuses calls that are meant for another process or cluster'
-          description: 'Start or forget the member that had its address.'
+          description: 'Start or forget the ring member that had this address before.'
           runbook: docs/runbooks.md#skaldmisdirectedcalls
       - alert: SkaldForeignGossip
         expr: sum by (namespace) (rate(skald_gossip_foreign_messages_total[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'Gossip arrives from processes with another bucket'
+          summary: 'Memberlist gossip arrives from processes that use a different bucket'
           description: 'Give each cluster its own memberlist.cluster_label, or correct storage_config.'
           runbook: docs/runbooks.md#skaldforeigngossip
       - alert: SkaldIngesterAppendsFail
@@ -98,15 +98,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ printf "%.0f" $value }} % of the writes to {{ $labels.ingester }} fail'
-          description: 'Lines are kept by the other replicas as long as a quorum takes them.'
+          description: 'Pushes succeed as long as a quorum of replicas accepts them. Check the log, disk and network of that ingester.'
           runbook: docs/runbooks.md#skaldingesterappendsfail
       - alert: SkaldIngesterDiskFilling
         expr: max by (namespace, job, instance) (loki_ingester_wal_disk_usage_percent) > 80
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'The write-ahead log of {{ $labels.instance }} fills its disk: {{ $value }} %'
-          description: 'Beyond ingester.wal.disk_full_threshold pushes are refused, unless 2 GB are free. Usually flushes fail: look at the object store.'
+          summary: 'The WAL disk of {{ $labels.instance }} is {{ $value }} % full'
+          description: 'Above ingester.wal.disk_full_threshold, the ingester rejects pushes unless 2 GB are free. The usual cause is failing flushes, so check the object store.'
           runbook: docs/runbooks.md#skaldingesterdiskfilling
       - alert: SkaldIngesterFlushesFail
         expr: sum by (namespace, job, instance) (increase(skald_ingester_flush_failures_total[15m])) > 3
@@ -114,15 +114,15 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} cannot write to the object store'
-          description: 'Nothing is lost while the disk has room; the write-ahead log keeps everything.'
+          description: 'The WAL keeps the unflushed lines, so nothing is lost while its disk has room. The log has the error of the object store.'
           runbook: docs/runbooks.md#skaldingesterflushesfail
       - alert: SkaldIngesterFlushesLag
         expr: max by (namespace, job, instance) (loki_ingester_flush_queue_length) > 8
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $value }} memtables of {{ $labels.instance }} wait for their flush'
-          description: 'The ingester takes lines faster than it can encode and upload them.'
+          summary: 'The flush queue of {{ $labels.instance }} has {{ $value }} memtables'
+          description: 'The ingester receives lines faster than it can encode and upload them.'
           runbook: docs/runbooks.md#skaldingesterflusheslag
       - alert: SkaldWriteAheadLogDamaged
         expr: |
@@ -131,16 +131,16 @@ groups:
             + increase(skald_ingester_wal_write_failures_total[1h])) > 0
         labels: {severity: critical}
         annotations:
-          summary: 'The disk of {{ $labels.instance }} fails'
-          description: 'Corrupt records, failed writes or failed syncs of the write-ahead log. The other replicas hold the lines; replace the disk.'
+          summary: 'The WAL disk of {{ $labels.instance }} is failing'
+          description: 'The WAL has corrupt records, or its writes or syncs fail. The other replicas have the lines. Replace the disk.'
           runbook: docs/runbooks.md#skaldwriteaheadlogdamaged
       - alert: SkaldLinesDiscarded
         expr: sum by (namespace, tenant, reason) (rate(loki_discarded_samples_total[5m])) > 1
         for: 15m
         labels: {severity: info}
         annotations:
-          summary: '{{ printf "%.0f" $value }} lines a second of {{ $labels.tenant }} are refused: {{ $labels.reason }}'
-          description: 'A limit of the tenant, or lines that break the rules. The agents see the reason too.'
+          summary: '{{ printf "%.0f" $value }} lines per second of {{ $labels.tenant }} are discarded: {{ $labels.reason }}'
+          description: 'The lines exceed a limit of the tenant, or fail validation. Agents get the reason in the response, and `skaldctl refusals` lists the streams.'
           runbook: docs/runbooks.md#skaldlinesdiscarded
       # The least rate leaves out a scanner on a route that nobody else uses. Over gRPC, a 429 is Unavailable.
       - alert: SkaldPushesRefused
@@ -169,7 +169,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'No line of {{ $labels.tenant }} is accepted, after a day of steady sending'
+          summary: 'The ingestion rate of {{ $labels.tenant }} has dropped to zero, after a day of steady traffic'
           description: 'Look for refusals on /status. If there are none, its agents have stopped or cannot reach Skald.'
           runbook: docs/runbooks.md#skaldtenantsilent
   - name: skald-sources
@@ -178,8 +178,8 @@ groups:
         expr: sum by (namespace, job, listener, reason) (increase(skald_syslog_dropped_messages_total[10m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: 'The syslog listener {{ $labels.listener }} loses messages: {{ $labels.reason }}'
-          description: 'Senders do not repeat them. The log of the distributor names the remedy; TCP senders wait instead.'
+          summary: 'The syslog listener {{ $labels.listener }} drops messages: {{ $labels.reason }}'
+          description: 'The messages are lost, because senders do not retry them. The log of the distributor names the remedy. Over TCP, senders wait instead.'
           runbook: docs/runbooks.md#skaldsyslogmessagesdropped
       - alert: SkaldKafkaLags
         expr: |
@@ -188,8 +188,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $value | humanize }} records of the topic {{ $labels.topic }} wait, and their number does not fall'
-          description: 'Nothing is lost until Kafka deletes them. If the log shows retries, check the limits of the tenant and the ingesters. Otherwise add consumers.'
+          summary: 'The consumer lag of the topic {{ $labels.topic }} is {{ $value | humanize }} records, and is not shrinking'
+          description: 'Nothing is lost until Kafka deletes the unread records. If the log shows retries, check the limits of the tenant and the ingesters. Otherwise add consumers.'
           runbook: docs/runbooks.md#skaldkafkalags
       - alert: SkaldKafkaUnreachable
         expr: min by (namespace, job, instance) (skald_kafka_up) == 0
@@ -218,24 +218,24 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'Flushed objects have waited {{ $value | humanizeDuration }} to be folded'
-          description: 'Queries read more objects than they need, and ingesters keep the copies on their volumes. Add compactors, unless their rounds fail.'
+          summary: 'Compaction of flushed objects is {{ $value | humanizeDuration }} behind'
+          description: 'Queries read more objects than they need, and the WALs of ingesters grow. Add compactors, unless SkaldCompactionFails fires too.'
           runbook: docs/runbooks.md#skaldcompactionlags
       - alert: SkaldMergesLag
         expr: max by (namespace, job) (skald_compactor_merge_backlog_bytes) > 0
         for: 3h
         labels: {severity: warning}
         annotations:
-          summary: 'Compactors have not caught up with their merges for three hours'
-          description: 'Queries read more sections than they need. Add compactors or cores.'
+          summary: 'Compactors have had a backlog of merges for three hours'
+          description: 'Queries are slower, because they read many small pieces of data. Add compactors or cores.'
           runbook: docs/runbooks.md#skaldmergeslag
       - alert: SkaldRetentionCutShort
         expr: min by (namespace, tenant) (skald_compactor_cutoff_age_seconds) < 7 * 86400
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'The lines of {{ $labels.tenant }} reach back only {{ $value | humanizeDuration }}'
-          description: 'Retention by size has removed the older ones. Raise retention_size, enlarge the disk, or send fewer lines.'
+          summary: 'Size-based retention keeps only {{ $value | humanizeDuration }} of logs for {{ $labels.tenant }}'
+          description: 'Older lines were deleted. Raise retention_size, enlarge the disk, or send fewer lines.'
           runbook: docs/runbooks.md#skaldretentioncutshort
       - alert: SkaldClockInDoubt
         expr: max by (namespace) (skald_compactor_clock_doubt_seconds unless skald_compactor_clock_doubt_harmless == 1) > 0
@@ -243,7 +243,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The clock of the store has jumped {{ $value | humanizeDuration }} ahead'
-          description: 'Unless the compactors were off for so long, correct the clock or stop them. After two hours, retention removes lines by the new time.'
+          description: 'If the compactors were off for that long, do nothing. Otherwise correct the clock, or stop them. After two hours, retention removes lines by the new time.'
           runbook: docs/runbooks.md#skaldclockindoubt
       - alert: SkaldClockInDoubt
         expr: max by (namespace) (skald_compactor_clock_doubt_seconds and skald_compactor_clock_doubt_harmless == 1) > 0
@@ -251,7 +251,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The clock of the store has jumped {{ $value | humanizeDuration }} ahead'
-          description: 'Unless the compactors were off for so long, correct the clock. The new time would remove none of the stored lines.'
+          description: 'If the compactors were off for that long, do nothing. Otherwise correct the clock. The new time would remove none of the stored lines.'
           runbook: docs/runbooks.md#skaldclockindoubt
       - alert: SkaldStoreDiskFilling
         expr: |
@@ -282,15 +282,15 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: 'The catalog takes {{ $value | humanizePercentage }} of the memory that {{ $labels.job }} has for it'
-          description: 'It is nearly full, or will be within four weeks. Compaction and retention then stop. Raise the memory limit of the compactors.'
+          summary: 'The catalog (index) uses {{ $value | humanizePercentage }} of its memory budget in {{ $labels.job }}'
+          description: 'The budget is nearly used up, or will be within four weeks. Compaction and retention then stop. Raise the memory limit of the compactors.'
           runbook: docs/runbooks.md#skaldcatalogoutgrowsmemory
       - alert: SkaldCatalogRootLarge
         expr: max by (namespace, job) (skald_compactor_catalog_root_bytes) > 64 * 1024 * 1024
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: 'The root of the catalog has {{ $value | humanize1024 }}B'
+          summary: 'The root object of the catalog (index) has {{ $value | humanize1024 }}B'
           description: 'Compaction fails once it exceeds 128 MiB. Shorten the retention, or move tenants to another cluster.'
           runbook: docs/runbooks.md#skaldcatalogrootlarge
       - alert: SkaldCompactionFails
@@ -298,14 +298,14 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'Rounds of {{ $labels.job }} fail'
-          description: 'The log of the compactor says why; mostly the object store.'
+          summary: 'Compaction is failing in {{ $labels.job }}'
+          description: 'The log of the compactor gives the cause, which is usually an error of the object store.'
           runbook: docs/runbooks.md#skaldcompactionfails
       - alert: SkaldLinesUnreadable
         expr: max by (namespace) (skald_compactor_losses{state="open"}) > 0
         labels: {severity: critical}
         annotations:
-          summary: '{{ $value }} lost or damaged objects have no copy, and queries of their lines fail'
+          summary: '{{ $value }} missing or corrupt objects have no copy, and queries of their lines fail'
           description: 'skaldctl bucket verify names them. Put them back, or run skaldctl backup restore or skaldctl bucket repair.'
           runbook: docs/runbooks.md#skaldlinesunreadable
       - alert: SkaldObjectsDamaged
@@ -314,14 +314,14 @@ groups:
             or sum by (namespace) (increase(skald_index_gateway_damaged_objects_total[1h])) > 0
         labels: {severity: warning}
         annotations:
-          summary: 'Stored objects were lost or damaged'
-          description: 'Skald heals what has a copy. Find the cause, and run skaldctl bucket verify.'
+          summary: 'Stored objects went missing or were corrupted'
+          description: 'Skald recovers the objects that have a copy. Find the cause, and run skaldctl bucket verify.'
           runbook: docs/runbooks.md#skaldobjectsdamaged
       - alert: SkaldLinesGivenUp
         expr: max by (namespace) (skald_compactor_losses{state="given_up"}) > 0
         labels: {severity: warning}
         annotations:
-          summary: 'Queries are answered without lines that were lost'
+          summary: 'Lines were lost, so queries return incomplete results'
           description: 'skaldctl bucket dismiss lists their tenants and times, and ends this alert with --apply.'
           runbook: docs/runbooks.md#skaldlinesgivenup
       - alert: SkaldIndexGatewayFails
@@ -332,15 +332,15 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ printf "%.0f" $value }} % of the requests to {{ $labels.job }} fail'
-          description: 'Queries fail with them. Mostly the object store cannot be read.'
+          description: 'The queries that depend on them fail too. Usually the index gateway cannot read the object store.'
           runbook: docs/runbooks.md#skaldindexgatewayfails
       - alert: SkaldOverridesInvalid
         expr: min by (namespace, job, instance) (loki_runtime_config_last_reload_successful) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} refuses the overrides file'
-          description: 'The limits from before go on holding. The log names the line; `skald -verify-config` checks a file beforehand.'
+          summary: '{{ $labels.instance }} cannot reload the overrides file'
+          description: 'The previous limits stay in effect. The log names the invalid line, and `skald -verify-config` checks a file before you deploy it.'
           runbook: docs/runbooks.md#skaldoverridesinvalid
   - name: skald-rules
     rules:
@@ -352,7 +352,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Rules of {{ $labels.user }} in {{ $labels.rule_group }} cannot be evaluated'
-          description: 'Their alerts stay as they are meanwhile. `skaldctl rules list` shows the reason of each rule.'
+          description: 'Their alerts neither fire nor resolve meanwhile. `skaldctl rules list` shows the error of each rule.'
           runbook: docs/runbooks.md#skaldrulesfail
       - alert: SkaldRulesTooSlow
         expr: sum by (namespace, job, user, rule_group) (increase(loki_prometheus_rule_group_iterations_missed_total[15m])) > 0
@@ -360,7 +360,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The rules in {{ $labels.rule_group }} take longer than their interval'
-          description: 'Evaluations are left out. Make the interval longer, the ranges shorter, or add queriers.'
+          description: 'Evaluations are missed. Lengthen the interval, shorten the ranges, or add queriers.'
           runbook: docs/runbooks.md#skaldrulestooslow
       - alert: SkaldRulesUnreadable
         expr: |
@@ -370,7 +370,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Rules of {{ or $labels.user "all tenants" }} cannot be read'
-          description: 'The last good rules stay in effect.'
+          description: 'The last valid rules stay in effect. The log of the ruler names the file or object.'
           runbook: docs/runbooks.md#skaldrulesunreadable
       - alert: SkaldRuleStateNotSaved
         expr: sum by (namespace, job) (rate(skald_ruler_checkpoint_failures_total[5m])) > 0
@@ -378,7 +378,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Rulers cannot read or write the state of alerts'
-          description: 'Alerts go on meanwhile.'
+          description: 'Alerting continues. The log of the ruler says whether the bucket or its disk fails.'
           runbook: docs/runbooks.md#skaldrulestatenotsaved
       - alert: SkaldAlertsNotSent
         expr: |
@@ -387,8 +387,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'A receiver does not get alerts of {{ $labels.user }}'
-          description: 'It does not answer or refuses them; the log of the ruler has its words.'
+          summary: 'Alert notifications of {{ $labels.user }} are not delivered'
+          description: 'An Alertmanager or a webhook is unreachable, or rejects them. The log of the ruler has its response.'
           runbook: docs/runbooks.md#skaldalertsnotsent
       - alert: SkaldRecordedSamplesLost
         expr: sum by (namespace, job, user) (rate(loki_ruler_wal_prometheus_remote_storage_samples_failed_total[5m])) > 0
@@ -396,5 +396,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Recorded series of {{ $labels.user }} have gaps'
-          description: 'The receiver of remote write refuses samples, or was away for so long that more than 256 MB waited.'
+          description: 'The remote write receiver rejects samples, or was unreachable until the buffer of 256 MB overflowed.'
           runbook: docs/runbooks.md#skaldrecordedsampleslost

@@ -34,6 +34,9 @@ spec:
 {{- end }}
 {{- with .Values.monitoring.rules }}
 {{- if .enabled }}
+{{- /* A pager cannot open a path in the repository, and only the operator knows where a copy of the manual is served. */}}
+{{- $path := "runbook: docs/runbooks.md" }}
+{{- $runbook := empty .runbookUrl | ternary $path (printf "runbook_url: %s" .runbookUrl) }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -42,7 +45,7 @@ metadata:
   labels:
     {{- include "skald.labels" (dict "root" $ "component" "" "extra" .labels) | nindent 4 }}
 spec:
-  {{- $.Files.Get "files/rules.yaml" | nindent 2 }}
+  {{- $.Files.Get "files/rules.yaml" | replace $path $runbook | nindent 2 }}
 {{- if $.Values.monitoring.serviceMonitor.enabled }}
 {{- /* A component that is gone reports no metrics, so its alerts cannot fire. Only the chart knows which should exist. */}}
 ---
@@ -63,9 +66,9 @@ spec:
           for: 5m
           labels: {severity: critical, namespace: {{ $.Release.Namespace | quote }}, component: {{ $c.role }}}
           annotations:
-            summary: Prometheus reaches no pod of {{ $c.name }}.
+            summary: Prometheus cannot scrape any pod of {{ $c.name }}.
             description: Its other alerts cannot fire. Check its pods, and its targets in Prometheus.
-            runbook: docs/runbooks.md#skaldcomponentdown
+            {{ $runbook }}#skaldcomponentdown
         {{- end }}
         {{- end }}
 {{- end }}
@@ -100,7 +103,7 @@ spec:
           annotations:
             summary: {{ `The CronJob {{ $labels.cronjob }} has been due for 12 hours without a success.` }}
             description: Its runs fail or hang. Read the log of its last Job.
-            runbook: docs/runbooks.md#skaldjoboverdue
+            {{ $runbook }}#skaldjoboverdue
 {{- end }}
 {{- end }}
 {{- end }}
