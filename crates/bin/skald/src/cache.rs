@@ -130,13 +130,15 @@ impl Collector for CacheCollector {
         type Count = fn(&CacheStats) -> u64;
         let tiers = self.0.stats();
         let counters: [(&str, &str, Count); 7] = [
-            ("loki_cache_fetched_keys", "Keys asked for", |stats| stats.hits + stats.misses),
+            ("loki_cache_fetched_keys", "Keys requested", |stats| stats.hits + stats.misses),
             ("loki_cache_hits", "Keys found", |stats| stats.hits),
             ("loki_cache_hit_bytes", "Bytes of the values found", |stats| stats.hit_bytes),
-            ("loki_cache_puts", "Values taken", |stats| stats.puts),
-            ("loki_cache_dropped", "Values not taken: too large, too many at once, server down", |stats| stats.drops),
+            ("loki_cache_puts", "Values stored", |stats| stats.puts),
+            ("loki_cache_dropped", "Values not stored: too large, too many at once, or server down", |stats| {
+                stats.drops
+            }),
             ("loki_cache_errors", "Failed requests, and values that are corrupt", |stats| stats.errors),
-            ("loki_cache_connect_errors", "Failed tries to connect, for a wrong password too", |s| s.connect_errors),
+            ("loki_cache_connect_errors", "Failed connection attempts, including failed logins", |s| s.connect_errors),
         ];
         for (name, help, count) in counters {
             let kind = ConstCounter::new(0_u64).metric_type();

@@ -44,8 +44,8 @@ impl Collector for PaceCollector {
                 "Requests to the bucket that may start each second, or 0 without a limit",
                 rate,
             ),
-            ("skald_bucket_concurrency_limit", "Requests to the bucket that may be under way", concurrency as f64),
-            ("skald_bucket_running_requests", "Requests to the bucket that are under way", running as f64),
+            ("skald_bucket_concurrency_limit", "Limit on concurrent requests to the bucket", concurrency as f64),
+            ("skald_bucket_running_requests", "In-flight requests to the bucket", running as f64),
             ("skald_bucket_waiting_requests", "Requests to the bucket that wait for their start", waiting as f64),
         ];
         for (name, help, value) in gauges {

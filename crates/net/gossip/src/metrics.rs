@@ -49,7 +49,7 @@ impl Collector for RingCollector {
             let sick_members = view.members().iter().filter(|it| it.healthy && it.instance.health == Health::Sick);
             sick.get_or_create(&[("name", name.clone())]).set(sick_members.count() as i64);
         }
-        let help = "Members of a ring by state, Unhealthy when silent for longer than the heartbeat timeout";
+        let help = "Members of a ring by state, Unhealthy once their heartbeat has timed out";
         members.encode(encoder.encode_descriptor("loki_ring_members", help, None, members.metric_type())?)?;
         let help = "Members of a ring that send heartbeats, but report that they cannot do their work";
         sick.encode(encoder.encode_descriptor("skald_ring_sick_members", help, None, sick.metric_type())?)?;

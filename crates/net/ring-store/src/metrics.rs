@@ -17,7 +17,7 @@ type Definition<From, Value> = (&'static str, &'static str, fn(&From) -> Value);
 const GAUGES: [Definition<StoreStatus, f64>; 4] = [
     ("up", "1 if the ring's store can be read and written", |status| f64::from(status.problem.is_none())),
     ("keys", "Skald's keys in the ring's store", |status| status.keys as f64),
-    ("bridge", "1 if this process writes for the other side of a change-over", |status| f64::from(status.is_bridge)),
+    ("bridge", "1 if this process is the bridge in a migration of the ring", |status| f64::from(status.is_bridge)),
     ("silent_seconds", "Time since the ring's store delivered a change", |status| status.silent_seconds),
 ];
 

@@ -102,7 +102,7 @@ impl Reloader {
         registry.register("skald_tls_last_reload_successful", help, self.successful.clone());
         let help = "Changes of certificates or keys that could not be used";
         registry.register("skald_tls_reload_failures", help, self.failures.clone());
-        let help = "End of the validity of the certificate in use; of a CA bundle, that of its latest";
+        let help = "Expiry of the certificate in use; for a CA bundle, the latest expiry";
         registry.register("skald_tls_certificate_expiry_timestamp_seconds", help, self.expiry.clone());
     }
 

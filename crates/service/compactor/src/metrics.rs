@@ -62,12 +62,11 @@ impl CompactorMetrics {
             expired_rows: registry
                 .metric("skald_compactor_expired_rows", "Rows removed because their retention period was over"),
             deleted_rows: registry.metric("skald_compactor_deleted_rows", "Rows removed by delete requests"),
-            delete_requests: registry
-                .metric("skald_compactor_pending_delete_requests", "Delete requests that are not done"),
+            delete_requests: registry.metric("skald_compactor_pending_delete_requests", "Pending delete requests"),
             failed_delete_requests: registry
                 .metric("skald_compactor_failed_delete_requests", "Delete requests that are too costly to evaluate"),
-            failures: registry.metric("skald_compactor_failures", "Rounds that failed"),
-            lost: registry.metric("skald_compactor_lost", "Jobs thrown away because another compactor committed first"),
+            failures: registry.metric("skald_compactor_failures", "Compaction rounds that failed"),
+            lost: registry.metric("skald_compactor_lost", "Jobs discarded because another compactor committed first"),
             objects: registry.metric("skald_compactor_objects", "Flushed objects folded"),
             rows: registry.metric("skald_compactor_rows", "Rows read by committed jobs"),
             adopted_rows: registry
@@ -78,8 +77,7 @@ impl CompactorMetrics {
             summaries: registry.metric("skald_compactor_summaries", "Summaries of windows written"),
             window_filters: registry.metric("skald_compactor_window_filters", "Units of window filters written"),
             seals: registry.metric("skald_compactor_seals", "Logs of dead writers sealed"),
-            deleted: registry
-                .metric("skald_compactor_deleted_objects", "Objects deleted because only expired roots named them"),
+            deleted: registry.metric("skald_compactor_deleted_objects", "Objects deleted by garbage collection"),
             generation: registry.metric("skald_compactor_generation", "Newest root generation known"),
             unfolded_objects: registry.metric("skald_compactor_tail_objects", "Flushed objects waiting for a fold"),
             unfolded_age: registry.metric("skald_compactor_tail_age_seconds", unfolded_age),
@@ -89,9 +87,9 @@ impl CompactorMetrics {
             oldest_line_age: registry
                 .metric("skald_compactor_oldest_line_age_seconds", "Age of the oldest folded line"),
             cutoff_ages: registry
-                .metric("skald_compactor_cutoff_age_seconds", "How far back retention by size lets lines reach"),
+                .metric("skald_compactor_cutoff_age_seconds", "Age beyond which size-based retention removes lines"),
             clock_doubt: registry
-                .metric("skald_compactor_clock_doubt_seconds", "Jump of the store's clock that removes no lines yet"),
+                .metric("skald_compactor_clock_doubt_seconds", "Size of a clock jump that retention still ignores"),
             clock_harmless: registry.metric(
                 "skald_compactor_clock_doubt_harmless",
                 "1 if following a jump of the clock would remove no lines",

@@ -36,7 +36,7 @@ impl GatewayMetrics {
         );
         let help = "Catalog pages and directories read for a query, because memory has no room for them";
         registry.register("left_out_reads", help, metrics.left_out_reads.clone());
-        registry.register("root_refreshes", "Looks for a newer root", metrics.root_refreshes.clone());
+        registry.register("root_refreshes", "Checks for a newer catalog root", metrics.root_refreshes.clone());
         let help = "Background catch-ups and probes that failed";
         registry.register("background_failures", help, metrics.background_failures.clone());
         let help = "Missing or corrupt objects that this gateway or its queriers found first";

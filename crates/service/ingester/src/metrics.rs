@@ -68,7 +68,7 @@ impl Metrics {
             flush_failures: registry.metric("skald_ingester_flush_failures", "Failed attempts to upload a memtable"),
             flushes_from_memory: registry.metric(
                 "skald_ingester_flushes_from_memory",
-                "Memtables encoded in memory because the disk took no file",
+                "Memtables encoded in memory because a file could not be written",
             ),
             flushed_bytes: registry.metric("skald_ingester_flushed_bytes", "Bytes of committed objects"),
             flushed_rows: registry.metric("skald_ingester_flushed_rows", "Rows in committed objects"),
@@ -80,7 +80,7 @@ impl Metrics {
             memory_section_input: registry
                 .metric("skald_ingester_memory_section_encoded_bytes", "Bytes of rows encoded as memory sections"),
             tail_dropped: registry.metric("skald_ingester_tail_dropped_rows", "Rows that tails must catch up on"),
-            replayed_records: registry.metric("skald_ingester_wal_replayed_records", "Records found at the start"),
+            replayed_records: registry.metric("skald_ingester_wal_replayed_records", "WAL records replayed at startup"),
             new_logs: registry.metric("skald_ingester_new_logs", "Logs begun because the last could not go on"),
             corruptions: registry.metric("loki_ingester_wal_corruptions", "Corrupt records in the write-ahead log"),
             streams: registry.add("loki_ingester_memory_streams", "Active streams", tenants.family()),
@@ -96,8 +96,8 @@ impl Metrics {
             ),
             kept_bytes: registry.metric("skald_ingester_wal_kept_bytes", "Size of the files with standby frames"),
             replay_active: registry.metric("loki_ingester_wal_replay_active", "1 during replay"),
-            replay_millis: registry.metric("skald_ingester_wal_replay_milliseconds", "Length of the last replay"),
-            disk_usage_percent: registry.metric("loki_ingester_wal_disk_usage_percent", "How full the disk is"),
+            replay_millis: registry.metric("skald_ingester_wal_replay_milliseconds", "Duration of the last WAL replay"),
+            disk_usage_percent: registry.metric("loki_ingester_wal_disk_usage_percent", "Usage of the WAL's disk"),
         })
     }
 }

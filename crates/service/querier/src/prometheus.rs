@@ -32,17 +32,19 @@ pub(crate) struct PrometheusMetrics {
 
 impl PrometheusMetrics {
     pub(crate) fn new(registry: &mut Registry, slots: u32) -> Self {
-        let concurrency: Gauge = registry.metric("loki_querier_worker_concurrency", "Tasks taken at a time");
+        let concurrency: Gauge =
+            registry.metric("loki_querier_worker_concurrency", "Maximum number of concurrent tasks");
         concurrency.set(slots.into());
         let fetched_bytes = "Stored bytes read, by where they were found: a tier of the cache, or the bucket";
         Self {
-            inflight: registry.metric("loki_querier_worker_inflight_queries", "Tasks at work"),
+            inflight: registry.metric("loki_querier_worker_inflight_queries", "In-flight tasks"),
             tail_active: registry.metric("loki_querier_tail_active", "Live tails"),
             tail_catch_ups: registry
                 .metric("skald_querier_tail_catch_ups", "Searches for lines that live tails missed"),
             tail_skipped: registry
                 .metric("skald_querier_tail_skipped_lines", "Lines that live tails reported as skipped"),
-            redone: registry.metric("loki_querier_tasks_redone", "Attempts begun again: object or ingester gone"),
+            redone: registry
+                .metric("loki_querier_tasks_redone", "Tasks retried because an object or ingester was gone"),
             missed_columns: registry
                 .metric("skald_querier_missed_columns", "Tasks repeated because a needed column was not fetched"),
             bytes: registry.metric("loki_logql_querystats_bytes_processed", "Bytes of rows evaluated"),

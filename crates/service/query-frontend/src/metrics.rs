@@ -34,19 +34,18 @@ impl Metrics {
         let queue_seconds = Histogram::new([0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10.0, 60.0]);
         let tenants = Subjects::default();
         Self {
-            retries: registry.metric("loki_query_frontend_retries", "Tasks tried again after a failure"),
+            retries: registry.metric("loki_query_frontend_retries", "Tasks retried after a failure"),
             ejected_schedulers: registry.metric(
                 "skald_query_frontend_ejected_schedulers",
                 "Schedulers that are avoided until they pass probes",
             ),
-            partitions: registry
-                .metric("loki_query_frontend_partitions", "Parts that queries were cut into along time"),
+            partitions: registry.metric("loki_query_frontend_partitions", "Subqueries from splitting queries by time"),
             shards: registry.metric("loki_query_frontend_shards", shards),
             cache_hits: registry
-                .metric("loki_query_frontend_result_cache_hits", "Parts answered from the results cache alone"),
+                .metric("loki_query_frontend_result_cache_hits", "Subqueries answered from the results cache alone"),
             cache_misses: registry
-                .metric("loki_query_frontend_result_cache_misses", "Parts that were computed, wholly or partly"),
-            cancelled: registry.metric("loki_query_frontend_cancelled_requests", "Requests whose client went away"),
+                .metric("loki_query_frontend_result_cache_misses", "Subqueries that were computed, wholly or partly"),
+            cancelled: registry.metric("loki_query_frontend_cancelled_requests", "Requests that the client cancelled"),
             queue_seconds: registry.add(
                 "loki_query_frontend_queue_duration_seconds",
                 "How long a query's tasks waited, in sum",

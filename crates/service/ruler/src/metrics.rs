@@ -83,7 +83,7 @@ impl Metrics {
             iterations: registry.metric("loki_prometheus_rule_group_iterations", "Evaluations of a group"),
             iterations_missed: registry.metric(
                 "loki_prometheus_rule_group_iterations_missed",
-                "Evaluations left out because they could not be caught up on",
+                "Missed evaluations that were not caught up on",
             ),
             last_evaluation: registry.metric(
                 "loki_prometheus_rule_group_last_evaluation_timestamp_seconds",
@@ -96,7 +96,7 @@ impl Metrics {
             failing: registry.metric("skald_ruler_failing_rules", "Rules in a group whose last evaluation failed"),
             rule_seconds: registry.add(
                 "loki_prometheus_rule_evaluation_duration_seconds",
-                "How long rules took",
+                "Duration of rule evaluations",
                 rule_seconds,
             ),
             reload_successful: registry
@@ -107,7 +107,7 @@ impl Metrics {
                 .metric("skald_ruler_checkpoint_failures", "Checkpoints of rules that could not be read or written"),
             sent: registry.add(
                 "loki_prometheus_notifications_sent",
-                "Alerts that an Alertmanager took",
+                "Alerts that an Alertmanager accepted",
                 tenants.family(),
             ),
             dropped: registry.add(
@@ -127,7 +127,7 @@ impl Metrics {
             ),
             alertmanagers: registry.add(
                 "loki_prometheus_notifications_alertmanagers_discovered",
-                "Alertmanagers there are",
+                "Configured or discovered Alertmanagers",
                 tenants.family(),
             ),
             samples_appended: registry.add(
@@ -137,7 +137,7 @@ impl Metrics {
             ),
             samples_sent: registry.add(
                 "loki_ruler_wal_prometheus_remote_storage_samples",
-                "Recorded samples that receivers took",
+                "Recorded samples that receivers accepted",
                 tenants.family(),
             ),
             samples_failed: registry.add(
@@ -147,7 +147,7 @@ impl Metrics {
             ),
             samples_retried: registry.add(
                 "loki_ruler_wal_prometheus_remote_storage_samples_retried",
-                "Requests to receivers tried again",
+                "Retried remote write requests",
                 tenants.family(),
             ),
             disk_size: registry.add("loki_ruler_wal_disk_size", "Bytes of recorded samples on disk", tenants.family()),

@@ -18,7 +18,7 @@ impl Collect for Collector {
         let limit = gauge(memory.limit());
         let help = "Memory that the process may use (common.memory_limit)";
         limit.encode(encoder.encode_descriptor("skald_memory_limit_bytes", help, None, limit.metric_type())?)?;
-        let help = "Memory in use, by what it is held for; other: caches and what nobody counts";
+        let help = "Memory in use by part; other is caches and untracked memory";
         let mut used = encoder.encode_descriptor("skald_memory_used_bytes", help, None, limit.metric_type())?;
         let parts = Part::ALL.into_iter().map(|part| (part.name(), memory.reserved(part)));
         for (part, bytes) in parts.chain([("other", memory.uncounted())]) {

@@ -103,12 +103,8 @@ impl Default for Metrics {
         let requests = Family::new_with_constructor(duration_histogram as fn() -> Histogram);
         let reloaded = "Whether the overrides file was valid when last read";
         let own = OwnMetrics {
-            requests: registry.add(
-                "loki_request_duration_seconds",
-                "Time from a request's arrival to its answer",
-                requests,
-            ),
-            inflight: registry.metric("loki_inflight_requests", "Requests being answered"),
+            requests: registry.add("loki_request_duration_seconds", "Latency of requests", requests),
+            inflight: registry.metric("loki_inflight_requests", "In-flight requests"),
             reload_successful: registry.metric("loki_runtime_config_last_reload_successful", reloaded),
         };
         // No reload has failed yet.

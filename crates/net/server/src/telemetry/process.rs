@@ -26,7 +26,7 @@ impl Collector for ProcessCollector {
         if let Some(seconds) = cpu_seconds() {
             let metric = ConstCounter::new(seconds);
             let name = "process_cpu_seconds";
-            let descriptor = encoder.encode_descriptor(name, "Processor time used", None, metric.metric_type())?;
+            let descriptor = encoder.encode_descriptor(name, "CPU time used", None, metric.metric_type())?;
             metric.encode(descriptor)?;
         }
         if let Some(files) = open_files() {

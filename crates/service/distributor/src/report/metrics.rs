@@ -91,7 +91,7 @@ pub(crate) struct Metrics {
 impl Metrics {
     pub(crate) fn register(registry: &mut Registry, replication_factor: usize) -> Self {
         let metadata_bytes = "loki_distributor_structured_metadata_bytes_received";
-        let replicas: Gauge = registry.metric("loki_distributor_replication_factor", "Copies of every stream");
+        let replicas: Gauge = registry.metric("loki_distributor_replication_factor", "Replicas of each stream");
         replicas.set(replication_factor as i64);
         let (tenants, ingesters) = (Subjects::default(), Subjects::default());
         Self {
@@ -125,7 +125,7 @@ impl Metrics {
             ),
             truncated_lines: registry.add(
                 "skald_distributor_truncated_lines",
-                "Lines cut to fit the limits",
+                "Lines truncated to fit the limits",
                 tenants.family(),
             ),
             undated_records: registry.add(
@@ -167,7 +167,7 @@ impl Metrics {
                 "Calls to ingesters that got no answer in time",
                 ingesters.family(),
             ),
-            inflight: registry.metric("skald_distributor_inflight_pushes", "Pushes being worked on"),
+            inflight: registry.metric("skald_distributor_inflight_pushes", "In-flight pushes"),
         }
     }
 

@@ -62,10 +62,10 @@ impl Collector for SizeCollector {
         counter("skald_ingester_wal_groups", "Groups of records that shared a sync", stats.groups.load(Relaxed))?;
         counter(
             "loki_ingester_wal_disk_full_failures",
-            "Groups the disk had no room for",
+            "WAL writes that failed on a full disk",
             stats.disk_full.load(Relaxed),
         )?;
-        counter("skald_ingester_wal_sync_failures", "Failed syncs of the log", stats.sync_failures.load(Relaxed))?;
-        counter("skald_ingester_wal_write_failures", "Failed writes of the log", stats.write_failures.load(Relaxed))
+        counter("skald_ingester_wal_sync_failures", "Failed syncs of the WAL", stats.sync_failures.load(Relaxed))?;
+        counter("skald_ingester_wal_write_failures", "Failed writes to the WAL", stats.write_failures.load(Relaxed))
     }
 }
