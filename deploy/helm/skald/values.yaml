@@ -28,8 +28,7 @@ image:
   pullPolicy: IfNotPresent
   # -- Names of image pull Secrets.
   pullSecrets: []
-  # -- Runs each microservice as its own program, such as `skald-ingester`, instead of `skald -target=ingester`. Images
-  # up to 1.2.0 lack those programs.
+  # -- Runs each microservice as its own program, such as `skald-ingester`, instead of `skald -target=ingester`.
   rolePrograms: false
 
 # -- Configuration of every process, with the keys of `config/cluster.yaml`. Merged over the chart's own

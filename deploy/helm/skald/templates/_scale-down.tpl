@@ -21,8 +21,8 @@
 {{- end -}}
 
 {{/*
-Rejects an upgrade that would remove such pods (fewer replicas, other zones, another mode), since those of 1.0.0, crashed
-ones and those without a bucket cannot leave by themselves. It queries the cluster, so it has no effect in `helm template`.
+Rejects an upgrade that would remove such pods (fewer replicas, other zones, another mode), since crashed ones and those without
+a bucket cannot leave by themselves. It queries the cluster, so it has no effect in `helm template`.
 */}}
 {{- define "skald.nobodyLeavesUnprepared" -}}
 {{- $wanted := include "skald.setsWithCopies" . | fromYaml -}}
