@@ -45,8 +45,7 @@ pub(super) const KEYS: &[Foreign] = &[
     dangerous("frontend_worker.scheduler_address", Condition::Incomplete, GOSSIP),
     dangerous("frontend_worker.frontend_address", Condition::Incomplete, GOSSIP),
     harmless("frontend_worker", CONSTANT),
-    harmless("query_range.max_retries", "a part of a query that failed with 5xx is tried again five times")
-        .unless(&["5"]),
+    harmless("query_range.max_retries", "a subquery that fails with 5xx is retried five times").unless(&["5"]),
     harmless("query_range.results_cache", CACHE),
     harmless("query_range.index_stats_results_cache", CACHE),
     harmless("query_range.volume_results_cache", CACHE),
