@@ -3,6 +3,9 @@
 //! A line is JSON, an access log, or other text, which may have `key=value` pairs and JSON. A prefix such as CRI's is
 //! text like any other. The string `log`, in which Docker wraps a line, is read as a line again.
 //!
+//! A [`Field`] has a name and a value without escapes. Level detection runs for every pushed line and needs neither, so it
+//! reads the [`Member`]s of which fields are made.
+//!
 //! `fields::locate` finds the same fields in the shapes of stored lines, with the parts that are visible here.
 
 pub mod access;
@@ -10,11 +13,14 @@ pub mod json;
 #[cfg(test)]
 mod tests;
 
-use std::borrow::Cow;
+use std::{
+    borrow::Cow,
+    ops::{ControlFlow, Range},
+};
 
 use memchr::{memchr, memchr_iter, memmem};
 use skald_go_compat::text::text;
-use skald_model::escapes::is_plain;
+use skald_model::escapes::{is_plain, unescape};
 
 use super::{decolorize, logfmt};
 use crate::{field_names, label_names::is_sanitized};
@@ -60,7 +66,62 @@ impl Field<'_> {
     }
 }
 
+/// A key and its value, as the line has them.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Member<'a> {
+    /// The last key above the value.
+    pub key: &'a [u8],
+    /// The key above that one, or nothing.
+    pub parent: &'a [u8],
+    pub value: Written<'a>,
+    /// The number of objects and arrays around the value. A pair has the depth 1.
+    pub depth: usize,
+    /// True if it lies within an array.
+    pub is_element: bool,
+}
+
+/// A key or a value without its quotes.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Written<'a> {
+    pub text: &'a [u8],
+    pub has_escapes: bool,
+}
+
+impl<'a> Written<'a> {
+    /// Resolves the escapes. A text with an invalid one is empty, so that it costs no other field.
+    #[inline]
+    fn resolved(self, buffer: &'a mut Vec<u8>) -> &'a [u8] {
+        if !self.has_escapes {
+            return self.text;
+        }
+        buffer.clear();
+        buffer.reserve(self.text.len());
+        if unescape(self.text, buffer).is_ok() { buffer } else { &[] }
+    }
+}
+
+/// The parts of a line that is not JSON.
+pub struct Layout {
+    pub request: Option<access::Request>,
+    /// The start of the text that may have pairs.
+    pub free_text: usize,
+    /// The start of its first object. Many loggers put a time and a level before their JSON.
+    pub object: Option<usize>,
+}
+
+impl Layout {
+    #[inline]
+    pub fn of(line: &[u8]) -> Self {
+        let request = access::read(line).ok().flatten();
+        let free_text = request.as_ref().map_or(0, |request| request.free_text);
+        Self { request, free_text, object: first_object(&line[free_text..]).map(|start| free_text + start) }
+    }
+}
+
 type Visit<'a> = dyn FnMut(Field<'_>) + 'a;
+
+/// A visitor of members, which can stop the walk.
+pub type VisitMember<'a, 'v> = dyn FnMut(Member<'a>) -> ControlFlow<()> + 'v;
 
 /// Calls `visit` with each field of `line`. A name comes once for each element of an array, and for each repeated key.
 pub fn line_fields(line: &[u8], visit: &mut Visit<'_>) {
@@ -79,19 +140,18 @@ fn unwrapped_fields(line: &[u8], visit: &mut Visit<'_>, wrapped: &mut Option<Vec
         *wrapped = json::fields(line, Some(FieldParser::Json), visit);
         return;
     }
-    let mut rest = line;
-    if let Ok(Some(request)) = access::read(line) {
+    let layout = Layout::of(line);
+    if let Some(request) = &layout.request {
         request.fields().for_each(|(name, place)| {
             visit(Field { name, value: &line[place], parser: None, is_element: false, is_uncolored: false })
         });
-        rest = &line[request.free_text..];
     }
+    let rest = &line[layout.free_text..];
     if memchr(b'=', rest).is_some() {
-        pairs(rest, visit);
+        pair_fields(rest, visit);
     }
-    // Many loggers put a time and a level before their JSON.
-    if let Some(start) = memchr_iter(b'{', rest).find(|&start| begins_object(&rest[start..])) {
-        *wrapped = json::fields(&rest[start..], None, visit);
+    if let Some(start) = layout.object {
+        *wrapped = json::fields(&line[start..], None, visit);
     }
 }
 
@@ -101,32 +161,47 @@ pub fn without_line_break(line: &[u8]) -> &[u8] {
     line.strip_suffix(b"\r").unwrap_or(line)
 }
 
+/// Returns the start of the first JSON object in `text`.
+pub fn first_object(text: &[u8]) -> Option<usize> {
+    memchr_iter(b'{', text).find(|&start| begins_object(&text[start..]))
+}
+
 /// A quote before a blank ends a quoted value of text, and begins no key.
 fn begins_object(text: &[u8]) -> bool {
     matches!(text, [b'{', b'"', first, ..] | [b'{', b' ', b'"', first, ..] if *first > b' ')
 }
 
-fn pairs(line: &[u8], visit: &mut Visit<'_>) {
+/// Returns the well-formed pairs of `text` that have a value, each with its place. A key may be [the start of a
+/// URL](name_of_key).
+#[inline]
+pub fn pairs(text: &[u8]) -> impl Iterator<Item = (Range<usize>, Member<'_>)> {
+    logfmt::filled_pairs(text).map(|(place, key, text, has_escapes)| {
+        (place, Member { key, value: Written { text, has_escapes }, depth: 1, ..Member::default() })
+    })
+}
+
+fn pair_fields(line: &[u8], visit: &mut Visit<'_>) {
     let plain = without_colors(line);
     // Colour codes become part of the keys and values that `logfmt` finds.
     let mut uncolored_keys = Vec::new();
     let is_uncolored = plain.len() < line.len();
     if is_uncolored {
-        logfmt::for_each_pair(line, &mut |key, _| uncolored_keys.push(key.to_vec()));
+        uncolored_keys.extend(pairs(line).map(|(_, pair)| pair.key));
         uncolored_keys.sort_unstable();
     }
-    logfmt::for_each_pair(&plain, &mut |key, value| {
-        let is_parsed = !is_uncolored || uncolored_keys.binary_search_by(|it| it[..].cmp(key)).is_ok();
+    let mut buffer = Vec::new();
+    for (_, Member { key, value, .. }) in pairs(&plain) {
+        let is_parsed = !is_uncolored || uncolored_keys.binary_search(&key).is_ok();
         if let Some(name) = name_of_key(key) {
             visit(Field {
                 name: &name,
-                value,
+                value: value.resolved(&mut buffer),
                 parser: is_parsed.then_some(FieldParser::Logfmt),
                 is_element: false,
                 is_uncolored,
             });
         }
-    });
+    }
 }
 
 /// Returns the name of the field that a `key=` begins, or `None` if the key is the start of a URL.
@@ -143,7 +218,7 @@ pub fn name_of_key(key: &[u8]) -> Option<Cow<'_, str>> {
 /// Removes the colour codes of `line`. A space replaces those within a word or an escape, because text filters know only
 /// the words of the stored line. It also keeps a backslash from escaping the quote that ends a pair, so that storage can read
 /// each pair alone.
-fn without_colors(line: &[u8]) -> Cow<'_, [u8]> {
+pub fn without_colors(line: &[u8]) -> Cow<'_, [u8]> {
     if memchr(decolorize::ESCAPE, line).is_none() {
         return Cow::Borrowed(line);
     }

@@ -145,14 +145,21 @@ impl Logfmt {
     }
 }
 
-/// Calls `visit` with the key and the unescaped value of each well-formed pair that has a value.
-pub(super) fn for_each_pair(line: &[u8], visit: &mut dyn FnMut(&[u8], &[u8])) {
-    let mut unescaped = Vec::new();
-    for Pair { key, value } in (Pairs { line, at: 0 }).flatten().filter(|pair| !pair.value.text.is_empty()) {
-        unescaped.clear();
-        value.write(&mut unescaped);
-        visit(key, &unescaped);
-    }
+/// Returns each well-formed pair that has a value: its place, its key, its value, and whether that has escapes.
+#[inline]
+pub(super) fn filled_pairs(line: &[u8]) -> impl Iterator<Item = (Range<usize>, &[u8], &[u8], bool)> {
+    let mut pairs = Pairs { line, at: 0 };
+    std::iter::from_fn(move || {
+        loop {
+            pairs.skip_blanks();
+            let start = pairs.at;
+            if let Ok(Pair { key, value }) = pairs.next()?
+                && !value.text.is_empty()
+            {
+                return Some((start..pairs.at, key, value.text, value.escaped));
+            }
+        }
+    })
 }
 
 /// Returns the sanitized form of a key, or `None` if it needs no sanitizing.

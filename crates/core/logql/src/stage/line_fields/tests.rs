@@ -77,6 +77,22 @@ fn wrappers_keep_the_fields_of_their_lines() {
 }
 
 #[test]
+fn members_are_visited_as_written_until_the_visitor_stops() {
+    let json = br#"{"a":{"@b":"x\n","c":[1,null]},"d":true,"e":2} rest"#;
+    let walk = |last: &[u8]| {
+        let mut found = Vec::new();
+        let flow = json::members(json, &mut |Member { key, parent, value, depth, is_element }| {
+            found.push(format!("{}/{}={} {depth} {is_element}", text(parent), text(key), text(value.text)));
+            if key == last { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        });
+        (found.join(", "), flow)
+    };
+    let start = r"a/@b=x\n 2 false, a/c=1 3 true, /d=true 1 false";
+    assert_eq!(walk(b"d"), (start.to_owned(), ControlFlow::Break(())));
+    assert_eq!(walk(b""), (format!("{start}, /e=2 1 false"), ControlFlow::Continue(json.len() - " rest".len())));
+}
+
+#[test]
 fn a_field_names_the_parser_that_finds_it() {
     use FieldParser::{Json, Logfmt};
     let cases: [(&str, &[Option<FieldParser>]); 5] = [
