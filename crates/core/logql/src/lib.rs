@@ -92,4 +92,4 @@ pub use syntax::{
 };
 
 /// Version of the meaning of queries. Raise it when a query gets another result, so that no cache mixes the two.
-pub const SEMANTICS_VERSION: u32 = 10;
+pub const SEMANTICS_VERSION: u32 = 11;

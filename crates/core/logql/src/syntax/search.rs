@@ -7,11 +7,12 @@ use std::{
     borrow::Cow,
     fmt::{self, Display, Formatter},
     iter::Peekable,
+    ops::Range,
     vec::IntoIter,
 };
 
 use skald_go_compat::{bytes, duration};
-use skald_model::{DETECTED_LEVEL, level};
+use skald_model::level;
 
 use super::{
     ParseError,
@@ -27,9 +28,6 @@ const TOKENS_MAX: usize = 2 * WORDS_MAX;
 const TEXT_BYTES_MAX: usize = 8 << 10;
 
 const COMPARISONS: [CompareOp; 4] = [CompareOp::Gte, CompareOp::Lte, CompareOp::Gt, CompareOp::Lt];
-
-/// The fields whose levels can be compared.
-const LEVEL_FIELDS: [&str; 3] = ["level", DETECTED_LEVEL, "severity"];
 
 #[derive(Debug, PartialEq)]
 enum Token {
@@ -71,17 +69,37 @@ pub(crate) fn expand_levels(text: &str) -> Cow<'_, str> {
     if text.len() > TEXT_BYTES_MAX || !text.contains(['<', '>']) {
         return text.into();
     }
-    let lexer = Lexer::run(text, true);
-    // With an unclosed parenthesis, the parentheses of a list would be text too.
+    let balanced;
+    let mut lexer = Lexer::run(text, true);
+    if !lexer.level_lists.is_empty() && !lexer.groups.is_empty() {
+        balanced = without_open_groups(&lexer);
+        lexer = Lexer::run(&balanced, true);
+    }
     if lexer.level_lists.is_empty() || !lexer.groups.is_empty() {
         return text.into();
     }
-    let mut expanded = text.to_owned();
-    for (rest_len, len, list) in lexer.level_lists.iter().rev() {
-        let end = text.len() - rest_len;
-        expanded.replace_range(end - len..end, list);
+    let mut expanded = lexer.text.to_owned();
+    for (place, list) in lexer.level_lists.into_iter().rev() {
+        expanded.replace_range(place, &list);
     }
     expanded.into()
+}
+
+/// An unclosed parenthesis makes all parentheses text, also those of a list. So this closes a group that begins with a
+/// comparison of levels. Any other unclosed parenthesis gets a wildcard before it, which makes it part of a word.
+fn without_open_groups(lexer: &Lexer<'_>) -> String {
+    let text = lexer.text;
+    let is_one_word = |start: usize, end: usize| start < end && !text[start..end].contains(char::is_whitespace);
+    let (mut balanced, mut copied, mut ends) = (String::new(), 0, String::new());
+    for &Group { start, .. } in &lexer.groups {
+        if lexer.level_lists.iter().any(|(place, _)| is_one_word(start, place.start)) {
+            ends.push_str(" )");
+        } else if balanced.is_empty() || !is_one_word(copied, start) {
+            balanced.extend([&text[copied..start], "*"]);
+            copied = start;
+        }
+    }
+    balanced + &text[copied..] + &ends
 }
 
 /// Returns the list for a comparison such as `>=warn`.
@@ -142,21 +160,29 @@ fn word(text: &str) -> SearchTerm {
     SearchTerm::Text(SearchText::Word(text.to_owned()))
 }
 
+/// An open group.
+struct Group<'a> {
+    /// The offset of its parenthesis.
+    start: usize,
+    /// The field that its terms test, as in `status:(500 OR 502)`.
+    field: Option<&'a str>,
+}
+
 struct Lexer<'a> {
+    text: &'a str,
     rest: &'a str,
     /// True if parentheses group terms. Otherwise they are text.
     has_groups: bool,
-    /// The open groups, each with the field that its terms test, as in `status:(500 OR 502)`.
-    groups: Vec<Option<&'a str>>,
+    groups: Vec<Group<'a>>,
     tokens: Vec<Token>,
-    /// Each comparison of levels: the length of the text after it, its own length, and its list.
-    level_lists: Vec<(usize, usize, String)>,
+    /// The place of each comparison of levels, and its list.
+    level_lists: Vec<(Range<usize>, String)>,
 }
 
 impl<'a> Lexer<'a> {
     fn run(text: &'a str, has_groups: bool) -> Self {
         let (groups, tokens, level_lists) = Default::default();
-        let mut lexer = Self { rest: text.trim_start(), has_groups, groups, tokens, level_lists };
+        let mut lexer = Self { text, rest: text.trim_start(), has_groups, groups, tokens, level_lists };
         while !lexer.rest.is_empty() && lexer.tokens.len() <= TOKENS_MAX {
             let token = lexer.token();
             lexer.tokens.push(token);
@@ -185,10 +211,11 @@ impl<'a> Lexer<'a> {
         {
             return Token::Term(term);
         }
-        let field = own_field.or(self.groups.last().copied().flatten());
+        let field = own_field.or(self.groups.last().and_then(|group| group.field));
+        let start = self.text.len() - value.len();
         if let Some(after) = value.strip_prefix('(').filter(|after| self.has_groups && !after.starts_with(')')) {
             self.rest = after;
-            self.groups.push(field);
+            self.groups.push(Group { start, field });
             return Token::Open;
         }
         let field = field.filter(|name| *name != "*");
@@ -202,8 +229,8 @@ impl<'a> Lexer<'a> {
         };
         let (value, rest) = value.split_at(len);
         self.rest = rest;
-        if field.is_some_and(|name| LEVEL_FIELDS.contains(&name)) {
-            self.level_lists.extend(level_list(value).map(|list| (rest.len(), len, list)));
+        if field.is_some() {
+            self.level_lists.extend(level_list(value).map(|list| (start..start + len, list)));
         }
         match (["AND", "OR", "NOT"].into_iter().find(|operator| own_field.is_none() && *operator == value), field) {
             (Some(operator), _) => Token::Operator(operator),
@@ -365,6 +392,11 @@ mod tests {
             ("a -level:>=FATAL b", "a -level:$ b"),
             ("(level:>err OR detected_level:>=critical) é", "(level:$ OR detected_level:$) é"),
             ("severity:(debug OR >error)", "severity:(debug OR $)"),
+            ("log.level:>=fatal Lvl:>error уровень:>err", "log.level:$ Lvl:$ уровень:$"),
+            ("((a level:>error -(b c:(d", "*((a level:$ -*(b c:*(d"),
+            ("(a OR level:>error) (", "(a OR level:$) *("),
+            ("a (level:>error OR b", "a (level:$ OR b )"),
+            ("level:(>error (b", "level:($ *(b )"),
             ("level:<dbg", "level:(trace OR trc OR trce OR verbose OR vrb OR finer OR finest)"),
         ] {
             assert_eq!(expand_levels(text), expect.replace('$', WORST));
@@ -373,13 +405,20 @@ mod tests {
             "level:>=40",
             "level:>unknown",
             "level:>fatal",
-            "a:>warn",
+            "*:>warn",
             "level:=>warn",
             "\"level:>warn\"",
-            "(a level:>warn",
+            "(a level:>5",
         ] {
             assert_eq!(expand_levels(same), same);
         }
+    }
+
+    #[test]
+    fn an_unclosed_parenthesis_stays_in_its_word_beside_a_list() {
+        let search = Search::parse(&expand_levels("(a lvl:<debug b)")).unwrap();
+        let [first, SearchTerm::Any(list), last] = search.conditions() else { panic!("{search:?}") };
+        assert_eq!([first, &list[0], last].map(shown), ["*(a", "lvl has trace", "b)"]);
     }
 
     #[test]
@@ -402,6 +441,13 @@ mod tests {
         #[test]
         fn any_text_is_a_search(text in r#"([aé1:="\\()* >-]|OR|NOT){0,14}"#) {
             prop_assert!(Search::parse(&text).is_ok());
+        }
+
+        /// Queriers parse the text that the frontend has expanded.
+        #[test]
+        fn levels_are_expanded_once(text in r#"([é"()* -]|a:|<debug|OR){0,14}"#) {
+            let expanded = expand_levels(&text);
+            prop_assert_eq!(expand_levels(&expanded), &*expanded);
         }
     }
 }
