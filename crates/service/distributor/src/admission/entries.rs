@@ -68,7 +68,7 @@ impl<'l> EntryRules<'l> {
             stream.name_metadata(entry, metadata);
         }
         let detector = self.levels.filter(|_| !metadata.iter().any(|(name, _)| name == DETECTED_LEVEL));
-        let level = detector.map(|detector| self.level(detector, metadata, line));
+        let level = detector.map(|detector| self.level(detector, pushed(stream, entry), metadata, line));
         Ok(Checked { line, level })
     }
 
@@ -89,12 +89,18 @@ impl<'l> EntryRules<'l> {
             (Some(detector), _) => {
                 let mut metadata = Metadata::new();
                 stream.name_metadata(entry, &mut metadata);
-                self.level(detector, &metadata, &entry.line)
+                self.level(detector, pushed(stream, entry), &metadata, &entry.line)
             }
         }
     }
 
-    fn level(&self, detector: &LevelDetector<'_>, metadata: &Metadata<'_>, line: &[u8]) -> Cow<'l, str> {
+    fn level<'p>(
+        &self,
+        detector: &LevelDetector<'_>,
+        pushed: impl Iterator<Item = (&'p str, &'p str)> + Clone,
+        metadata: &Metadata<'_>,
+        line: &[u8],
+    ) -> Cow<'l, str> {
         let pairs = || metadata.iter().map(|(name, value)| (&**name, *value));
         let stated = match self.stream_level {
             Some(Stated::Word(level)) => return Cow::Borrowed(level),
@@ -103,7 +109,7 @@ impl<'l> EntryRules<'l> {
         };
         let of_others = || match pairs().find(|(name, _)| *name == "severity_number") {
             Some((_, number)) => of_severity_number(number),
-            None => detector.of_line(line),
+            None => detector.of_entry(pushed, line),
         };
         match stated {
             Some(Stated::Word(level)) => {
@@ -173,6 +179,11 @@ impl<'l> EntryRules<'l> {
             }
         }
     }
+}
+
+/// Returns the metadata of `entry` under the names that it has in the push.
+fn pushed<'a>(stream: &'a PushStream<'a>, entry: &PushEntry<'a>) -> impl Iterator<Item = (&'a str, &'a str)> + Clone {
+    stream.metadata_of(entry).map(|(name, value)| (&**name, &**value))
 }
 
 /// Earliest plausible timestamp. An earlier one is a mistake in the number.

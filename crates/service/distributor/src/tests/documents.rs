@@ -155,7 +155,7 @@ async fn documents_without_a_usable_time_are_counted_and_reported() {
 }
 
 #[tokio::test]
-async fn a_numeric_level_needs_its_scale() {
+async fn the_fields_of_a_document_give_its_level() {
     for (parameters, document, level) in [
         ("", json!({"level": 50, "time": NOW, "msg": "a"}), "error"),
         ("label_fields=level", json!({"level": 40, "pid": 1, "hostname": "h", "msg": "an error"}), "warn"),
@@ -167,6 +167,13 @@ async fn a_numeric_level_needs_its_scale() {
         ("", json!({"level": 1, "levelName": "INFO", "message": "an error"}), "info"),
         ("label_fields=level", json!({"level": 1, "message": "WARN a"}), "warn"),
         ("", json!({"level": 0, "reqId": "r", "message": "a"}), "unknown"),
+        ("", json!({"message": "a", "app": {"log": {"Level": "ERROR"}}}), "error"),
+        ("", json!({"message": "the error is gone", "fields": {"severity": "info"}}), "info"),
+        ("", json!({"message": "a", "parsed": {"level": 40, "pid": 1}}), "warn"),
+        ("", json!({"message": "a", "battery_level": "critical"}), "unknown"),
+        ("", json!({"log": r#"{"level":"error"}"#, "kubernetes": {"labels": {"level": "debug"}}}), "error"),
+        ("", json!({"message": "cannot load user info", "error": {"message": "disk full"}}), "error"),
+        ("", json!({"message": "a", "error": ""}), "unknown"),
     ] {
         let (distributor, stored) = World { limits: Limits::default(), ..World::default() }.distributor();
         push_to(&distributor, &format!("{LINES}?{parameters}"), document.to_string()).await;

@@ -1,13 +1,15 @@
 //! Formats whose header has the level in a form of their own. It comes before any word of the message.
 
-use std::sync::LazyLock;
+use std::{ops::ControlFlow, sync::LazyLock};
 
 use memchr::memmem::Finder;
+use skald_logql::stage::line_fields::json;
 
-use super::{HEADER_BYTES_MAX, JSON_DEPTH_MAX, after_shape, java, json, keyword, normalise, numbered::of_syslog};
+use super::{HEADER_BYTES_MAX, after_shape, java, keyword, normalise, numbered::of_syslog};
 
 pub(super) fn find(line: &[u8]) -> Option<&'static str> {
-    let line = unwrapped(line);
+    // A header within Docker's wrapper also comes before the fields that an agent has added.
+    let line = line.strip_prefix(br#"{"log":""#).unwrap_or(line);
     let level = match line.first()? {
         b'{' => return mongodb(line).or_else(|| nextcloud(line)),
         b'(' => return qbittorrent(line),
@@ -30,16 +32,6 @@ pub(super) fn find(line: &[u8]) -> Option<&'static str> {
         _ => None,
     };
     level.or_else(|| java::on_second_line(line))
-}
-
-/// Skips the start of Docker's and CRI's wrappers.
-fn unwrapped(line: &[u8]) -> &[u8] {
-    let of_cri = || {
-        (line.get("2026-01-31".len()) == Some(&b'T')).then_some(())?;
-        let rest = &line[memchr::memchr(b' ', line)?..];
-        rest.strip_prefix(b" stderr F ").or_else(|| rest.strip_prefix(b" stdout F "))
-    };
-    line.strip_prefix(br#"{"log":""#).or_else(of_cri).unwrap_or(line)
 }
 
 /// `E0301 12:00:00.123456       1 file.go:7] text`
@@ -68,10 +60,18 @@ fn nextcloud(line: &[u8]) -> Option<&'static str> {
 pub(super) fn cloud_native_pg(line: &[u8]) -> Option<&'static str> {
     static RECORD: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(br#""record""#));
     RECORD.find(&line[..line.len().min(HEADER_BYTES_MAX)])?;
-    json::find(line, 0, |key| key == b"logger", |field| matches!(field.value, b"postgres" | b"pgaudit").then_some(()))?;
+    let (mut logger, mut severity) = (&b""[..], &b""[..]);
+    _ = json::members(line, &mut |member| {
+        match (member.parent, member.key) {
+            (b"", b"logger") => logger = member.value.text,
+            (b"record", b"error_severity") => severity = member.value.text,
+            _ => {}
+        }
+        if logger.is_empty() || severity.is_empty() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    });
+    matches!(logger, b"postgres" | b"pgaudit").then_some(())?;
     // PostgreSQL has `DEBUG1` to `DEBUG5`.
-    let level = |value: &[u8]| normalise(if value.starts_with(b"DEBUG") { b"debug" } else { value });
-    json::find(line, JSON_DEPTH_MAX, |key| key == b"error_severity", |field| level(field.value))
+    normalise(if severity.starts_with(b"DEBUG") { b"debug" } else { severity })
 }
 
 /// `(W) 2026-03-01T12:00:00 - text`

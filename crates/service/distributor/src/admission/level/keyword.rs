@@ -3,9 +3,11 @@
 //! This scans whole lines, most of which have no level, so it works in two steps. A vectorisable pass finds the offsets
 //! where a word may start, and only those are compared with the words.
 //!
+//! A key is no level word, and neither is a part of an address. Only `error` or `err` with a real text counts as a key.
+//!
 //! A word may follow a terminal colour code: `ESC[31m`, or the same with the escape character encoded by an agent.
 
-use super::{HEADER_BYTES_MAX, delimited, normalise};
+use super::{Found, HEADER_BYTES_MAX, delimited, keys, normalise, record::is_real_error};
 
 /// Number of offsets checked in one step.
 const LANES: usize = 32;
@@ -107,8 +109,23 @@ fn ends_with_colour(before: &[u8]) -> bool {
     code[..code.len() - numbers].ends_with(b"[")
 }
 
-/// Returns the level of the first standalone level word, as Loki does.
+/// Limit on the text around a word that shows whether it is a key or lies within an address.
+const CONTEXT_BYTES_MAX: usize = 256;
+
+/// A level word in a line.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Word {
+    pub(super) start: usize,
+    pub(super) found: Found,
+}
+
+/// Returns the level of the first standalone level word.
 pub(super) fn find(line: &[u8]) -> Option<&'static str> {
+    locate(line).map(|word| word.found.level)
+}
+
+/// Returns the first standalone level word.
+pub(super) fn locate(line: &[u8]) -> Option<Word> {
     #[cfg(target_arch = "x86_64")]
     if is_x86_feature_detected!("avx2") {
         // SAFETY: the processor has the instructions.
@@ -120,15 +137,15 @@ pub(super) fn find(line: &[u8]) -> Option<&'static str> {
 /// [`scan`] with a whole window in one vector, which takes about half the time.
 #[cfg(target_arch = "x86_64")]
 #[target_feature(enable = "avx2")]
-fn scan_with_avx2(line: &[u8]) -> Option<&'static str> {
+fn scan_with_avx2(line: &[u8]) -> Option<Word> {
     scan(line)
 }
 
-/// The body of [`find`]. Inlined, so that it is compiled with the caller's target features.
+/// The body of [`locate`]. Inlined, so that it is compiled with the caller's target features.
 #[inline(always)]
-fn scan(line: &[u8]) -> Option<&'static str> {
-    if let Some(level) = word_at::<true>(line, 0) {
-        return Some(level);
+fn scan(line: &[u8]) -> Option<Word> {
+    if let Some(found) = word_at::<true>(line, 0) {
+        return Some(found);
     }
     let Some(last) = line.last_chunk() else {
         let mut window = [b' '; LANES + 2];
@@ -154,19 +171,19 @@ fn scan(line: &[u8]) -> Option<&'static str> {
 
 /// Checks the candidate offsets in `begins`, which are relative to `at`, and returns the first level found.
 #[inline(always)]
-fn in_window<const NEAR_START: bool>(line: &[u8], at: usize, begins: [u8; LANES]) -> Option<&'static str> {
+fn in_window<const NEAR_START: bool>(line: &[u8], at: usize, begins: [u8; LANES]) -> Option<Word> {
     if begins == [0; LANES] { None } else { first_candidate::<NEAR_START>(line, at, &begins) }
 }
 
 /// The rare part of [`in_window`]. Not inlined, so that the loop over windows keeps its constants in registers.
 #[inline(never)]
-fn first_candidate<const NEAR_START: bool>(line: &[u8], at: usize, begins: &[u8; LANES]) -> Option<&'static str> {
+fn first_candidate<const NEAR_START: bool>(line: &[u8], at: usize, begins: &[u8; LANES]) -> Option<Word> {
     for (word, lanes) in begins.as_chunks().0.iter().enumerate() {
         let mut positions = u64::from_le_bytes(*lanes);
         while positions != 0 {
             let position = word * 8 + positions.trailing_zeros() as usize / 8;
-            if let Some(level) = word_at::<NEAR_START>(line, at + position) {
-                return Some(level);
+            if let Some(found) = word_at::<NEAR_START>(line, at + position) {
+                return Some(found);
             }
             // Each candidate is a single set bit.
             positions &= positions - 1;
@@ -196,8 +213,55 @@ fn word_begins<const N: usize>(window: &[u8; LANES + 2], prefixes: [u8; N], colo
     found
 }
 
-/// Level of the word that starts at `at`, if any. `NEAR_START` is true near the start of the line.
-fn word_at<const NEAR_START: bool>(line: &[u8], at: usize) -> Option<&'static str> {
+/// Returns the level word that starts at `at`, if any. `NEAR_START` is true near the start of the line.
+#[inline]
+fn word_at<const NEAR_START: bool>(line: &[u8], at: usize) -> Option<Word> {
+    in_context(line, at, level_at::<NEAR_START>(line, at)?)
+}
+
+fn in_context(line: &[u8], start: usize, level: &'static str) -> Option<Word> {
+    let before = &line[start.saturating_sub(CONTEXT_BYTES_MAX)..start];
+    let rest = &line[start..line.len().min(start + CONTEXT_BYTES_MAX)];
+    let (word, after) = rest.split_at(rest.iter().take_while(|byte| byte.is_ascii_alphabetic()).count());
+    let is_idle_key = |value| !keys::is_error(word) || !is_real_error(value);
+    if ends_within_address(before) || value_of_key(before, word, after).is_some_and(is_idle_key) {
+        return None;
+    }
+    let is_in_sentence = matches!((before, after), ([.., b'a'..=b'z', b' '], _) | ([], [b' ', b'a'..=b'z', ..]))
+        && word.iter().any(u8::is_ascii_lowercase);
+    Some(Word { start, found: Found { level, is_in_sentence } })
+}
+
+/// Returns true for `/search?q=` and `http://host/wiki/Fault_(`.
+fn ends_within_address(text: &[u8]) -> bool {
+    if !matches!(text.last(), Some(b'=' | b'(' | b'[' | b'{' | b'\'')) {
+        return false;
+    }
+    let word = text.rsplit(|byte| matches!(byte, 0..=b' ' | b'"' | b'|' | b']')).next().unwrap_or_default();
+    word.starts_with(b"/") || word.contains(&b'?') || word.windows(3).any(|bytes| bytes == b"://")
+}
+
+/// Returns the value of `word`, if it is a key: `word=1`, `word = 1`, `'word': 1`, `"word" => 1` or `word: <nil>`.
+fn value_of_key<'a>(before: &[u8], word: &[u8], after: &'a [u8]) -> Option<&'a [u8]> {
+    let rest = match (before.last(), after) {
+        (_, [b'=', b'=' | b'>', ..]) => return None,
+        (_, [b'=', rest @ ..]) => rest,
+        (_, [b' ', b'=', b' ', rest @ ..]) if word.iter().all(u8::is_ascii_lowercase) => rest,
+        (_, [b':', rest @ ..]) if word[1].is_ascii_lowercase() && rest.trim_ascii_start().starts_with(b"<nil>") => &[],
+        (Some(opening @ (b'"' | b'\'')), [closing, rest @ ..]) if opening == closing => match rest.trim_ascii_start() {
+            [b'=', b'>', rest @ ..] | [b':' | b'=', rest @ ..] => rest.trim_ascii_start(),
+            _ => return None,
+        },
+        _ => return None,
+    };
+    match rest {
+        [quote @ (b'"' | b'\''), text @ ..] => text.split(|byte| byte == quote).next(),
+        _ => rest.split(|byte| matches!(byte, 0..=b' ' | b',' | b';' | b')' | b']' | b'}')).next(),
+    }
+}
+
+/// Returns the level that the word at `at` spells, if it stands alone.
+fn level_at<const NEAR_START: bool>(line: &[u8], at: usize) -> Option<&'static str> {
     let (before, coloured) = match line[..at].last() {
         None => (b' ', false),
         Some(&byte) if opens(byte) => (byte, false),
@@ -228,7 +292,7 @@ fn word_at<const NEAR_START: bool>(line: &[u8], at: usize) -> Option<&'static st
 mod tests {
     /// Runs the search both as the processor allows and in portable form.
     fn find(line: &[u8]) -> Option<&'static str> {
-        assert_eq!(super::find(line), super::scan(line));
+        assert_eq!(super::find(line), super::scan(line).map(|word| word.found.level));
         super::find(line)
     }
 

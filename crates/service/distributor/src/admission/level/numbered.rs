@@ -25,15 +25,6 @@ const SYSLOG_FIELDS: [&str; 13] = [
     "_transport",
 ];
 
-/// A field of a record.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Field<'a> {
-    pub(super) key: &'a [u8],
-    pub(super) value: &'a [u8],
-    /// The number of objects around it, from 1.
-    pub(super) depth: usize,
-}
-
 /// The evidence in the fields of one record.
 #[derive(Debug, Default)]
 pub(super) struct Numbered {
@@ -67,8 +58,8 @@ impl Numbered {
         Self { pino_fields: 0b11, ..Self::default() }
     }
 
-    /// Adds a field. `holds_level` is true for the keys in which levels are looked for.
-    pub(super) fn add(&mut self, Field { key, value, depth }: Field<'_>, holds_level: bool) {
+    /// Adds a field within `depth` objects. `holds_level` is true for the keys in which levels are looked for.
+    pub(super) fn add(&mut self, key: &[u8], value: &[u8], depth: usize, holds_level: bool) {
         self.priority.add(key, value);
         if holds_level && is_number(value) {
             let number = str::from_utf8(value).ok().and_then(|digits| digits.parse().ok());
@@ -117,7 +108,7 @@ pub(super) fn is_number(value: &[u8]) -> bool {
 }
 
 /// Returns whether `key` is one under which loggers put the word beside a number, such as `levelName` or `level_label`.
-pub(super) fn is_word_key(key: &[u8]) -> bool {
+fn is_word_key(key: &[u8]) -> bool {
     let after = |prefix: &str| {
         let (start, rest) = key.split_at_checked(prefix.len())?;
         start.eq_ignore_ascii_case(prefix.as_bytes()).then(|| rest.strip_prefix(b"_").unwrap_or(rest))

@@ -255,7 +255,6 @@ fn headers_of_servers() {
         critical [2026-03-01 12:00:00 +0100] critical/Checker: x
         critical 2026-03-01 12:00:00.123 UTC [7] PANIC:  x
         info     2026-03-01T12:00:00.123456Z 8 [Note] Aborted connection (Got an error reading)
-        error    panic: runtime error: index out of range
         error    ERRO[0003] x
         error    03-01 12:00:00.123  1702  8671 E Zygote  : x
         warn     03-01 12:00:00.123 W/Zygote  ( 1702): x
@@ -309,4 +308,167 @@ fn a_message_overrules_a_default_priority() {
         warn     {"PRIORITY":"6","_TRANSPORT":"stdout","MESSAGE":"no error","level":"warn"}
         "#,
     );
+}
+
+/// Checks `line` alone, and in the envelopes of Docker, CRI and agents.
+fn check_wrapped(line: &str, level: &str) {
+    let names = names();
+    let detector = LevelDetector::new(&names, Origin::Lines);
+    let quoted = |text: &str| serde_json::Value::from(text).to_string();
+    let docker = format!(r#"{{"log":{},"stream":"stderr"}}"#, quoted(&format!("{line}\n")));
+    for line in [
+        line,
+        &docker,
+        &format!(r#"{{"stream":"stdout","_p":"F","log":{},"kubernetes":{{"pod_name":"debug"}}}}"#, quoted(line)),
+        &format!(r#"{{"host":"info","message":{}}}"#, quoted(&docker)),
+        &format!("stream=stdout log={}", quoted(line)),
+        &format!("2026-03-01T12:00:00.123456789Z stderr F {line}"),
+    ] {
+        assert_eq!(detector.of_line(line.as_bytes()), level, "{line}");
+    }
+}
+
+fn check_each_wrapped(table: &str) {
+    for row in table.trim().lines() {
+        let (level, line) = row.trim().split_once(' ').unwrap();
+        check_wrapped(line.trim_start(), level);
+    }
+}
+
+#[test]
+fn an_envelope_keeps_the_level() {
+    check_each_wrapped(
+        r#"
+        error    {"level":"error","msg":"card refused"}
+        info     {"msg":"the earlier error is gone","level":"info"}
+        warn     {"level":40,"time":1,"msg":"x"}
+        debug    msg="an error" level=debug
+        error    {"msg":"an error occurred"}
+        unknown  served
+        "#,
+    );
+    check_wrapped("12:00:00\tERROR\tshop\tno stock", "error");
+    check(
+        r#"
+        warn     {"log":"{\"level\":\"error\"}","level":"warn"}
+        error    Mar  1 12:00:00 web-1 shop[7]: {"msg":"set level=debug now","level":"error"}
+        error    Mar  1 12:00:00 web-1 shop[7]: {"level":50,"time":1,"msg":"x"}
+        info     12:00:00 INFO received {"level":"error"}
+        "#,
+    );
+}
+
+#[test]
+fn a_level_word_counts_only_in_a_message() {
+    check_each_wrapped(
+        r#"
+        unknown  {"debug":true,"trace":"4bf9","info":{"warn":1},"msg":"started"}
+        unknown  {"method":"TRACE","user":"error","battery_level":"critical","agent":"an info bot"}
+        unknown  {"items":[{"level":"error"}],"a":{"b":{"c":{"level":"error"}}},"request":{"body":"an error"}}
+        unknown  debug=true mode=debug query="select error from t" msg=started
+        unknown  started with {'debug': True, "trace" => 1} and debug = False
+        unknown  GET /search?q=error /a?b=1&level=error http://host/wiki/Fault_(error) /a?error=denied
+        unknown  10.0.0.1 - - [01/Mar/2026:12:00:00 +0000] "TRACE /?a=debug HTTP/1.1" 200 5 "-" "an info bot"
+        warn     trace=4bf9 mode=debug msg="WARN slow"
+        error    exit code 1, stdout="no info", stderr="Error 2003: no route"
+        error    sda: sector=7 failed with error 5
+        error    /api/cart|ERROR|x
+        info     INFO => started
+        "#,
+    );
+}
+
+#[test]
+fn other_names_of_a_level() {
+    check_each_wrapped(
+        r#"
+        info     {"message":"ERROR count reset","levelname":"INFO"}
+        error    {"@level":"error","@message":"x"}
+        warn     {"app.log_level":"warning"}
+        error    {"record":{"level":{"name":"ERROR","no":40}}}
+        warn     {"type":"log","tags":["plugins","warning"],"message":"x"}
+        error    {"status":"error","message":"no user info"}
+        error    {"status":"info","message":"ERROR x"}
+        error    12:00:00 [level=error] x
+        error    time=1,level=error,msg=x
+        "#,
+    );
+}
+
+#[test]
+fn an_error_field_needs_a_real_text() {
+    for value in
+        [r#""""#, "null", "false", "0", r#""<nil>""#, r#""\u003cnil\u003e""#, "{}", "[]", r#"{"code":0}"#, "0.25"]
+    {
+        check_wrapped(&format!(r#"{{"status":200,"error":{value},"latency":1400}}"#), "unknown");
+        check_wrapped(&format!(r#"12:00:00 served {{"err": {value}}}"#), "unknown");
+    }
+    check_each_wrapped(
+        r#"
+        unknown  msg="backup done" err=<nil> error= Error="" err=0
+        unknown  done, error: <nil> Result(error=null, rows=1) {'error': None}
+        error    {"msg":"cannot load user info","error":"disk full"}
+        error    {"msg":"x","err":{"type":"Timeout"}}
+        error    {"error.message":"disk full"}
+        error    {"results":[{"error":"disk full"}]}
+        error    msg="save failed" err="disk full"
+        error    operation="load" info="no profile" error=-13
+        error    answer: {'error': 'disk full'}
+        fatal    {"msg":"a fatal mistake","error":"disk full"}
+        warn     {"error":"timeout","level":"warn"}
+        warn     {"error":"timeout","msg":"[warn] retrying"}
+        info     12:00:00 INFO retrying err=timeout
+        "#,
+    );
+}
+
+#[test]
+fn malformed_json_keeps_its_level() {
+    check_each_wrapped(
+        r#"
+        error    {"ratio":NaN,"msg":"no info","level":"error"}
+        warn     {"msg":"said "error" twice", "level":"warn"}
+        error    {"level":"error","msg":"cut
+        error    {"id":1,"msg":"ERROR cut
+        error    {"id":1} ERROR x
+        warn     {'level': 'WARNING', 'debug': 1}
+        warn     {main} WARN x
+        "#,
+    );
+}
+
+#[test]
+fn a_stack_trace_is_an_error() {
+    for (level, entry) in [
+        ("error", "java.lang.IllegalStateException: no user info\n\tat a.B.c(B.java:1)\nCaused by: x"),
+        ("error", "java.lang.NullPointerException"),
+        ("error", "Exception in thread \"main\" java.lang.OutOfMemoryError: level=debug\n\tat a.B.c(B.java:1)"),
+        ("error", "shop.NotFound: no user info\n\tat a.B.c(Native Method)"),
+        ("error", "Traceback (most recent call last):\n  File \"a.py\", line 1\n    log(INFO)\nKeyError: 'a'"),
+        ("error", "  + Exception Group Traceback (most recent call last):\n  |   File \"a.py\""),
+        ("error", "panic: no\n\ngoroutine 1 [running]:\nmain.f()\n\t/a.go:1"),
+        ("error", "panic: runtime error: index out of range"),
+        ("error", "2026/03/01 12:00:00 http: panic serving 10.0.0.1:5: no\ngoroutine 7 [running]:\nmain.f()"),
+        ("fatal", "fatal error: concurrent map writes\n\ngoroutine 1 [running]:"),
+        ("warn", "12:00:00 WARN retrying\njava.io.IOException: no\n\tat a.B.c(B.java:1)"),
+        ("unknown", "\tat a.B.c(B.java:1)"),
+        ("unknown", "LastError: none"),
+        ("unknown", "shop.onError: registered"),
+        ("unknown", "we meet\n  at noon (UTC)"),
+    ] {
+        check_wrapped(entry, level);
+    }
+}
+
+/// A quadratic search would not end.
+#[test]
+fn long_lines_of_repeated_parts() {
+    let names = names();
+    let detector = LevelDetector::new(&names, Origin::Lines);
+    for part in ["level=", "\"level=x", "level=\"", "/?=info", "info=", ",\"level\":", "{\"log\":", "l\":", "\n at "] {
+        for start in ["", "{\"a\":", "err=0 "] {
+            let line = format!("{start}{}", part.repeat(20_000));
+            assert_eq!(detector.of_line(line.as_bytes()), "unknown", "{start}{part}");
+        }
+    }
 }
