@@ -157,6 +157,17 @@ impl Grid {
         self.locate(timestamp)
     }
 
+    /// Returns the last instant before the next window, for a `timestamp` that is in no window.
+    pub(crate) fn end_of_gap(&self, timestamp: i64) -> i64 {
+        let (from, to) = self.bounds();
+        if timestamp >= to {
+            return i64::MAX;
+        }
+        let next =
+            if timestamp < from { 0 } else { ceil_div(timestamp + self.offset - self.steps.start, self.steps.step) };
+        self.window(next as usize).0 - 1
+    }
+
     /// Returns the bucket of a sample, or `None` if it is in no window.
     #[inline]
     pub(crate) fn locate(&self, timestamp: i64) -> Option<Bucket> {

@@ -1,13 +1,14 @@
 //! The buckets of all series of one aggregation, and their merging into step values.
 
 mod buckets;
+mod spanned;
 
 use std::borrow::Cow;
 
 use skald_job::Reservation;
 use skald_model::GroupedRows;
 
-use self::buckets::Buckets;
+use self::{buckets::Buckets, spanned::Spanned};
 use super::{Bucket, Finish, Position, RunSeries, RunValues};
 use crate::metric::{ABSENT, Grid, SeriesValues, TrimmedValues, grid::Bucket as Bounds};
 
@@ -47,6 +48,9 @@ pub(super) struct Store<B> {
 /// Minimum growth that is reported.
 const REPORT_BYTES_MIN: usize = 4096;
 
+/// Maximum size of the array in which a page is counted. Beyond it, reading the empty cells costs more than the array saves.
+const CELLS_PER_ROW_MAX: usize = 2;
+
 impl<B: Bucket> Store<B> {
     pub(super) fn new(grid: Grid, finish: Finish) -> Self {
         let nowhere = Bounds { id: 0, after: i64::MAX, until: i64::MIN };
@@ -68,6 +72,26 @@ impl<B: Bucket> Store<B> {
             self.last = self.grid.locate_after(self.last, timestamp)?;
         }
         Some(self.last)
+    }
+
+    /// Like [`Store::locate`], for a row of a page that has `spanned` its buckets.
+    #[inline]
+    fn bucket_of(&mut self, spanned: Option<&Spanned>, timestamp: i64) -> Option<usize> {
+        match spanned {
+            Some(spanned) => spanned.buckets[spanned.interval(timestamp)],
+            None => self.locate(timestamp).map(|bucket| bucket.id),
+        }
+    }
+
+    #[inline]
+    fn add_to(&mut self, series: u32, bucket: usize, position: Position, value: f64) -> usize {
+        let buckets = self.series(series);
+        let before = buckets.bytes();
+        let bucket = buckets.at(bucket);
+        let sketch_before = bucket.sketch_bytes();
+        bucket.add(position, value);
+        let grown = bucket.sketch_bytes() - sketch_before + buckets.bytes() - before + B::BYTES_PER_SAMPLE;
+        self.grow(grown)
     }
 
     fn count(&mut self, series: u32, bucket: usize, samples: u64, sum: u64) {
@@ -183,14 +207,7 @@ fn kept_rows<'a>(rows: &'a GroupedRows, kept: &[Option<(u32, f64)>]) -> (Cow<'a,
 impl<B: Bucket> RangeStore for Store<B> {
     #[inline]
     fn add(&mut self, series: u32, position: Position, value: f64) -> usize {
-        let Some(Bounds { id, .. }) = self.locate(position.timestamp) else { return 0 };
-        let buckets = self.series(series);
-        let before = buckets.bytes();
-        let bucket = buckets.at(id);
-        let sketch_before = bucket.sketch_bytes();
-        bucket.add(position, value);
-        let grown = bucket.sketch_bytes() - sketch_before + buckets.bytes() - before + B::BYTES_PER_SAMPLE;
-        self.grow(grown)
+        self.locate(position.timestamp).map_or(0, |bucket| self.add_to(series, bucket.id, position, value))
     }
 
     fn add_sum(&mut self, series: u32, timestamp: i64, samples: u64, sum: u64) -> usize {
@@ -242,10 +259,14 @@ impl<B: Bucket> RangeStore for Store<B> {
     }
 
     fn add_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>], streams: &[u64]) -> usize {
+        let spanned = Spanned::of(&self.grid, &rows.timestamps);
         let mut grown = 0;
         for (row, &group) in rows.groups.iter().enumerate() {
-            if let Some((series, value)) = kept[group as usize] {
-                grown += self.add(series, Position::of_grouped(rows, row, streams), rows.sample(row).unwrap_or(value));
+            if let Some((series, value)) = kept[group as usize]
+                && let Some(bucket) = self.bucket_of(spanned.as_ref(), rows.timestamps[row])
+            {
+                let position = Position::of_grouped(rows, row, streams);
+                grown += self.add_to(series, bucket, position, rows.sample(row).unwrap_or(value));
             }
         }
         grown
@@ -262,29 +283,31 @@ impl<B: Bucket> RangeStore for Store<B> {
             return self.grow(0);
         }
         let (timestamps, groups) = kept_rows(rows, kept);
-        // Row counts by group in the current bucket. Neighbouring rows use separate counters, because they are often in the
-        // same group, and each increment of a counter has to wait for the previous one.
-        let mut counts = vec![[0u32; 4]; kept.len()];
-        let mut row = 0;
-        while let Some(&first) = timestamps.get(row) {
-            let Some(bucket) = self.locate(first) else {
-                row += 1;
-                continue;
-            };
-            let is_inside = |&&time: &&i64| time == first || time > bucket.after && time <= bucket.until;
-            let run = &groups[row..][..timestamps[row..].iter().take_while(is_inside).count()];
-            row += run.len();
-            run.iter().enumerate().for_each(|(at, &group)| counts[group as usize][at % 4] += 1);
-            let mut add = |group: usize| {
-                let count = std::mem::take(&mut counts[group]).iter().sum::<u32>().into();
-                if let Some((series, _)) = kept[group].filter(|_| count > 0) {
-                    self.count(series, bucket.id, count, count);
+        let rows = timestamps.iter().copied().zip(groups.iter().map(|&group| group as usize));
+        match Spanned::of(&self.grid, &timestamps) {
+            Some(spanned) if kept.len() * spanned.buckets.len() <= CELLS_PER_ROW_MAX * groups.len() => {
+                let width = spanned.buckets.len();
+                let mut memory = Reservation::default();
+                memory.grow_to(kept.len() * width * size_of::<u32>());
+                let mut cells = vec![0u32; kept.len() * width];
+                rows.for_each(|(timestamp, group)| cells[group * width + spanned.interval(timestamp)] += 1);
+                for (kept, counts) in kept.iter().zip(cells.chunks(width)) {
+                    let Some((series, _)) = *kept else { continue };
+                    for (bucket, &count) in spanned.buckets.iter().zip(counts) {
+                        if let (Some(bucket), 1..) = (*bucket, count) {
+                            self.count(series, bucket, count.into(), count.into());
+                        }
+                    }
                 }
-            };
-            if run.len() < kept.len() {
-                run.iter().for_each(|&group| add(group as usize));
-            } else {
-                (0..kept.len()).for_each(add);
+            }
+            spanned => {
+                for (timestamp, group) in rows {
+                    if let Some((series, _)) = kept[group]
+                        && let Some(bucket) = self.bucket_of(spanned.as_ref(), timestamp)
+                    {
+                        self.count(series, bucket, 1, 1);
+                    }
+                }
             }
         }
         self.grow(0)

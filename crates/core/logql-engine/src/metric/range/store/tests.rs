@@ -51,3 +51,51 @@ fn windows_agree_with_the_definition() {
         }
     }
 }
+
+/// The sizes reach the array of counts, the table without the array, and neither. Some groups share a series or are not kept.
+#[test]
+fn the_rows_of_a_page_are_counted_in_the_windows_of_their_timestamps() {
+    for (len, group_count, kept_every) in [(900, 5, 1), (900, 6, 2), (900, 9, 4), (900, 450, 1), (7, 3, 1), (1, 1, 1)] {
+        let mut rows = GroupedRows { sizes: vec![0; group_count as usize], ..GroupedRows::default() };
+        for row in 0..len {
+            rows.timestamps.push(i64::from(row) * 7919 % 1300 - 950);
+            rows.groups.push(row % group_count);
+            rows.sizes[(row % group_count) as usize] += 1;
+        }
+        let kept: Vec<_> =
+            (0..group_count).map(|group| group.is_multiple_of(kept_every).then_some((group % 3, 1.0))).collect();
+        for (step, count) in [(1, 20), (10, 1), (10, 7), (33, 20), (100, 2)] {
+            for (range, offset) in [1, 4, 10, 17, 34, 100, 1000].into_iter().flat_map(|it| [(it, 0), (it, 13)]) {
+                let steps = Steps { start: 90, step, count };
+                let finish = Finish { op: RangeOp::CountOverTime, range_ns: range, param: 0.0, window_end: 0 };
+                let mut stores = [(); 2].map(|()| Store::<Counting>::new(Grid::new(steps, range, offset), finish));
+                stores[0].count_groups(&rows, &kept);
+                stores[1].add_groups(&rows, &kept, &[]);
+                let expected = (0..count).map(|i| {
+                    let window = steps.at(i) - offset - range + 1..=steps.at(i) - offset;
+                    let is_counted = |(time, group): &(&i64, &u32)| {
+                        window.contains(*time) && matches!(kept[**group as usize], Some((0, _)))
+                    };
+                    let counted = rows.timestamps.iter().zip(&rows.groups).filter(is_counted).count();
+                    if counted == 0 { ABSENT } else { counted as f64 }.to_bits()
+                });
+                for store in &mut stores {
+                    let found = padded(store, count).into_iter().map(f64::to_bits);
+                    assert!(found.eq(expected.clone()), "{len} rows, {group_count} groups, {steps:?} {range} {offset}");
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn the_intervals_of_a_page_cover_the_ends_of_time() {
+    let grid = Grid::new(Steps { start: 100, step: 10, count: 3 }, 4, 0);
+    let timestamps: Vec<i64> = (80..140).chain([i64::MIN, i64::MAX]).collect();
+    let spanned = Spanned::of(&grid, &timestamps).unwrap();
+    assert_eq!(spanned.buckets.len(), 7);
+    for time in timestamps {
+        assert_eq!(spanned.buckets[spanned.interval(time)], grid.locate(time).map(|bucket| bucket.id), "{time}");
+    }
+    assert!(Spanned::of(&grid, &[]).is_none() && Spanned::of(&grid, &[99, 120]).is_none());
+}
