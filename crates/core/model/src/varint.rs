@@ -130,6 +130,7 @@ impl<'a> Reader<'a> {
 }
 
 /// The number at the start of `bytes`, and its length.
+#[inline]
 fn long_u64(bytes: &[u8]) -> Option<(u64, usize)> {
     // Differences of timestamps take three to six bytes at random, so up to eight are read without a loop.
     let word = bytes.first_chunk().map_or(u64::MAX, |word| u64::from_le_bytes(*word));

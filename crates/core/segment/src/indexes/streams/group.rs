@@ -41,7 +41,8 @@ impl Grouping {
                 self.key.push(stream.block_number() as u64);
             }
         }
-        if let Some((_, group)) = self.last.as_ref().filter(|(key, _)| *key == self.key) {
+        // `==` would call `memcmp`, which takes hundreds of cycles on some processors for the dangling pointer of an empty key.
+        if let Some((_, group)) = self.last.as_ref().filter(|(key, _)| key.iter().eq(&self.key)) {
             return *group;
         }
         let group = self.groups.get(&self.key).copied().unwrap_or(self.groups.len());
