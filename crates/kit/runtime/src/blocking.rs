@@ -9,7 +9,9 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use tokio::task::{JoinError, JoinHandle};
+use tokio::{sync::oneshot, task::JoinError};
+
+use crate::roaming;
 
 thread_local! {
     static IS_INLINE: Cell<bool> = const { Cell::new(false) };
@@ -20,22 +22,41 @@ thread_local! {
 /// # Errors
 /// If `work` panics, or the runtime shuts down before it starts.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, BlockingError> {
-    let work: BoxedWork = Box::new(|| Box::new(work()));
-    let output = if IS_INLINE.get() { run_inline(work)? } else { spawn(work).await? };
-    Ok(*output.downcast().expect("the output is that of `work`"))
+    blocking_and_release(|| (work(), ())).await
 }
 
-/// Work without its types. tokio compiles a whole task implementation for each type that is spawned, which would make
-/// every caller add to the build time. Two allocations are cheap beside the change of threads.
-type BoxedWork = Box<dyn FnOnce() -> Box<dyn Any + Send> + Send>;
-
-fn run_inline(work: BoxedWork) -> Result<Box<dyn Any + Send>, BlockingError> {
-    catch_unwind(AssertUnwindSafe(work)).map_err(BlockingError::panicked)
+/// Like [`blocking()`], for work that also returns a guard, such as a permit. The guard is dropped before the output is handed over,
+/// and the [roaming](crate::spawn_roaming) tasks that wait for it go on in the same thread.
+///
+/// # Errors
+/// As for [`blocking()`].
+pub async fn blocking_and_release<T: Send + 'static, Guard: 'static>(
+    work: impl FnOnce() -> (T, Guard) + Send + 'static,
+) -> Result<T, BlockingError> {
+    let work: BoxedWork = Box::new(|| {
+        let (output, guard) = work();
+        (Box::new(output) as Box<dyn Any + Send>, Box::new(guard) as Box<dyn Any>)
+    });
+    Ok(*run(work).await?.downcast().expect("the output is that of `work`"))
 }
 
-#[allow(clippy::disallowed_methods, reason = "this is the wrapper that the lint points to")]
-fn spawn(work: BoxedWork) -> JoinHandle<Box<dyn Any + Send>> {
-    tokio::task::spawn_blocking(work)
+/// Work without its types, which would make every caller add to the build time. It returns its output and its guard.
+type BoxedWork = Box<dyn FnOnce() -> (Box<dyn Any + Send>, Box<dyn Any>) + Send>;
+
+async fn run(work: BoxedWork) -> Result<Box<dyn Any + Send>, BlockingError> {
+    if IS_INLINE.get() {
+        return catch_unwind(AssertUnwindSafe(|| work().0)).map_err(BlockingError::panicked);
+    }
+    let (sender, output) = oneshot::channel();
+    roaming::start(Box::new(move || {
+        let result = catch_unwind(AssertUnwindSafe(work));
+        Box::new(move || {
+            let output = result.map(|(output, _guard)| output);
+            drop(sender.send(output));
+        })
+    }));
+    // A runtime that shuts down drops the jobs that it has not started.
+    output.await.map_err(|_| BlockingError { panic: None })?.map_err(BlockingError::panicked)
 }
 
 /// A guard that makes [`blocking()`] run its work on the calling thread, until the guard is dropped.

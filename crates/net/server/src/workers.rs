@@ -4,6 +4,7 @@
 //! - At most one job per core runs at a time, so that a push gets a core quickly.
 //! - Jobs run in time slices, so that a short query does not wait for a long one to finish.
 //! - Classes, tenants and queries share the cores by the time that they use. `permits` has the fair queue.
+//! - The consecutive jobs of a [roaming task](spawn_roaming) run on one thread. Each still takes its own permit.
 //!
 //! Cancelled work stops at its next [`TimeSlice::check`]. Each job is also the current one of [`skald_job`], through which
 //! pipelines, templates and regular expressions yield, stop and reserve memory by themselves.
@@ -24,7 +25,7 @@ use std::{
 use skald_job::{Host, Interrupt};
 use skald_memory::Memory;
 use skald_pace::Class;
-use skald_runtime::{BlockingError, InlineBlocking, blocking};
+use skald_runtime::{BlockingError, InlineBlocking, blocking_and_release, spawn_roaming};
 use tokio_util::task::AbortOnDropHandle;
 
 pub use permits::{Jobs, PushGuard};
@@ -144,11 +145,11 @@ impl Workers {
     async fn start(self, permit: Permit, work: BoxedWork) -> JobResult {
         let cancelled = Arc::new(AtomicBool::new(false));
         let _guard = CancelOnDrop(cancelled.clone());
-        let job = blocking(move || {
+        let job = blocking_and_release(move || {
             let (permit, resumed_at) = (RefCell::new(Some(permit)), Cell::new(Instant::now()));
             let slice = Rc::new(TimeSlice { workers: self, cancelled, permit, resumed_at });
             CURRENT.set(Rc::downgrade(&slice));
-            skald_job::run(slice.clone(), || work(&slice))
+            (skald_job::run(slice.clone(), || work(&slice)), slice)
         });
         job.await
     }
@@ -162,8 +163,7 @@ impl Workers {
         // A separate task acquires the permit and uses it immediately. The caller may stop polling this future while it
         // awaits other work. A permit granted to this future would then sit idle, and that other work could starve.
         let request = self.pool.request(&self.jobs, false);
-        let task = async move { workers.start(request.granted().await, work).await };
-        AbortOnDropHandle::new(tokio::spawn(task)).await?
+        spawn_roaming(async move { workers.start(request.granted().await, work).await }).await
     }
 
     fn try_acquire(&self) -> Option<Permit> {
@@ -336,6 +336,18 @@ mod tests {
         let third = tokio::time::timeout(Duration::from_secs(60), workers.run(|_| 3));
         assert_eq!(third.await.expect("the second job has released its permit").unwrap(), 3);
         assert_eq!((first.await.unwrap(), second.await.unwrap()), (1, 2));
+    }
+
+    #[tokio::test]
+    async fn a_queued_job_runs_on_the_thread_that_frees_its_permit() {
+        let workers = Workers::new(1);
+        let (send, receive) = mpsc::channel();
+        let first = workers.run(move |_| receive.recv().map(|()| std::thread::current().id()));
+        let second = workers.run(|_| std::thread::current().id());
+        // The runtime has one thread, so this task runs once the second job waits for its permit.
+        let release = async { tokio::spawn(async move { send.send(()) }).await };
+        let (first, second, _) = tokio::join!(biased; first, second, release);
+        assert_eq!(first.unwrap().unwrap(), second.unwrap());
     }
 
     #[tokio::test]

@@ -23,7 +23,7 @@ use crate::{cpu::Compute, error::Failure, snapshot::Attempt};
 /// Runs the three phases of a task, each on its kind of thread. The modules below never change threads themselves.
 ///
 /// - `compile` runs on a query worker. It returns `None` if there is nothing to read, which gives an empty outcome.
-/// - `read` runs on the runtime and must only wait. Snapshots call their consumers on query workers.
+/// - `read` is asynchronous and must only wait. Snapshots call their consumers on query workers.
 /// - `finish` runs on a query worker.
 async fn run_phases<Task, Query, Read, State, Outcome>(
     attempt: &Arc<Attempt>,

@@ -8,17 +8,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, StreamExt, future::abortable, stream::FuturesUnordered};
 use skald_pace::{Caller, Class};
 use skald_ring::Health;
-use skald_runtime::restarting;
+use skald_runtime::{restarting, spawn_roaming};
 use skald_server::Jobs;
 use skald_wire::{
     RpcError,
     api::SchedulerApi,
     pb::{self, scheduler_message, worker_message},
 };
-use tokio::{sync::mpsc, task::JoinHandle, task::JoinSet, time::MissedTickBehavior};
+use tokio::{sync::mpsc, task::JoinHandle, time::MissedTickBehavior};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 
@@ -73,7 +73,7 @@ pub(crate) async fn run(executor: Arc<Executor>, schedulers: Schedulers, slots: 
                 let connection = restarting("scheduler connection", state, move |(executor, scheduler, stop)| {
                     Box::pin(connection(executor.clone(), scheduler.clone(), slots.max(1), stop.clone()))
                 });
-                (stop, tokio::spawn(connection))
+                (stop, tokio::spawn(spawn_roaming(connection)))
             });
         }
     }
@@ -107,7 +107,7 @@ async fn session(
     let mut health = (executor.health)();
     send(&sender, ready(executor, slots, health)).await;
     let mut incoming = scheduler.work(ReceiverStream::new(receiver).boxed()).await?;
-    let mut tasks: JoinSet<(u64, pb::TaskOutcome)> = JoinSet::new();
+    let mut tasks = FuturesUnordered::new();
     let mut running = RunningTasks::default();
     let mut samples = tokio::time::interval(SAMPLE_PERIOD);
     samples.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -121,7 +121,9 @@ async fn session(
                     Some(scheduler_message::Message::Start(start)) => {
                         let id = start.id;
                         let (jobs, task) = begin(executor.clone(), start, slots);
-                        running.insert(id, tasks.spawn(task), jobs);
+                        let (task, abort) = abortable(task);
+                        tasks.push(spawn_roaming(task));
+                        running.insert(id, abort, jobs);
                     }
                     Some(scheduler_message::Message::Cancel(cancel)) => {
                         // The slot is free immediately. The aborted task is joined below.
@@ -134,7 +136,7 @@ async fn session(
                     None => {}
                 }
             }
-            Some(done) = tasks.join_next() => {
+            Some(done) = tasks.next() => {
                 // An aborted task was reported when it was cancelled.
                 if let Ok((id, outcome)) = done
                     && running.remove(id).is_some()

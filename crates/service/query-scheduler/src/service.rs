@@ -7,6 +7,7 @@ use futures::StreamExt;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use skald_outliers::Outliers;
+use skald_runtime::spawn_roaming;
 use skald_wire::{
     RpcError,
     api::{RpcStream, SchedulerApi},
@@ -113,7 +114,7 @@ impl SchedulerApi for QueryScheduler {
         let worker = self.state.lock().connect(sender.clone(), task_started.clone())?;
         let (state, task_ended, stopped) = (self.state.clone(), self.task_ended.clone(), self.stopped.clone());
         // Runs until either of the querier's streams ends or the scheduler stops, then removes the querier.
-        tokio::spawn(async move {
+        tokio::spawn(spawn_roaming(async move {
             let mut watching = pin!(watch_tasks(&state, worker, &task_started));
             loop {
                 let message = tokio::select! {
@@ -133,7 +134,7 @@ impl SchedulerApi for QueryScheduler {
             }
             state.lock().disconnect(worker, Instant::now());
             task_ended.notify_waiters();
-        });
+        }));
         Ok(ReceiverStream::new(receiver).map(Ok).boxed())
     }
 }

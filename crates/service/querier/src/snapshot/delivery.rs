@@ -1,6 +1,6 @@
 //! The exit of a snapshot. Here duplicates are merged, hidden rows are dropped, and the rest goes to the consumer.
 //!
-//! Reads plan and fetch on the runtime. [`Delivery::run`] takes the consumer to a query worker for each stretch of
+//! Reads plan and fetch asynchronously. [`Delivery::run`] takes the consumer to a query worker for each stretch of
 //! work, so consumers are plain synchronous code.
 
 use std::sync::Arc;
@@ -10,10 +10,10 @@ use skald_copies::{Overlaps, RetryFilter};
 use skald_logql_engine::RowCounts;
 use skald_model::{GroupedRows, Labels, Rows, RowsBuilder, Timestamp};
 use skald_planner::Counter;
+use skald_runtime::spawn_roaming;
 use skald_segment::{Columns, Histogram, Matching, RowSource, Streams, merge};
 use skald_server::TimeSlice;
 use tokio::sync::mpsc;
-use tokio_util::task::AbortOnDropHandle;
 
 use super::{
     choose::{
@@ -184,11 +184,11 @@ impl<C: Consumer> Delivery<C> {
         });
         // A task of its own starts further batches while this one waits for a job.
         let (sender, mut ready) = mpsc::channel(1);
-        let forwarding = AbortOnDropHandle::new(tokio::spawn(async move {
+        let forwarding = spawn_roaming(async move {
             while let Some(batch) = fetched.next().await
                 && sender.send(batch).await.is_ok()
             {}
-        }));
+        });
         while let Some(batch) = ready.recv().await {
             let (first, reading) = (batch?, reading.clone());
             if first.is_empty() {
@@ -205,7 +205,8 @@ impl<C: Consumer> Delivery<C> {
             });
             ready = job.await?;
         }
-        Ok(forwarding.await?)
+        forwarding.await;
+        Ok(())
     }
 
     pub(super) fn finish(self) -> C {

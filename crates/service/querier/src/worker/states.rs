@@ -2,10 +2,11 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use futures::future::AbortHandle;
 use skald_memory::{Memory, Part};
 use skald_server::Jobs;
 use skald_wire::pb;
-use tokio::{task::AbortHandle, time::Instant};
+use tokio::time::Instant;
 
 /// Interval at which the states of the tasks are sampled.
 pub(super) const SAMPLE_PERIOD: Duration = Duration::from_millis(50);
@@ -80,7 +81,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_idle_task_frees_its_slot_only_while_there_is_memory_for_another() {
         let (memory, mut tasks) = (Memory::new(1 << 30), RunningTasks::default());
-        tasks.insert(7, tokio::spawn(async {}).abort_handle(), Jobs::default());
+        tasks.insert(7, AbortHandle::new_pair().0, Jobs::default());
         let waiting = pb::TaskStates { waiting: vec![7], long: vec![] };
         assert_eq!([(); 3].map(|()| tasks.sample(&memory)), [None, Some(waiting), None]);
         let share = memory.share(Part::Queries);

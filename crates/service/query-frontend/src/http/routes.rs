@@ -20,10 +20,10 @@ use skald_http_formats::{NO_OPTIMIZATIONS, WARNING, params::Params};
 use skald_logql::{Budget, Optimizations};
 use skald_memory::{Memory, Part, Shortage};
 use skald_model::{TenantId, Timestamp};
-use skald_runtime::Clock;
+use skald_runtime::{Clock, spawn_roaming};
 use skald_server::{
     AllTenants, ApiError, Audit, AuditLine, Bounded, FORM_BYTES_MAX, Lease, Rulers, Tenants, current_request_id,
-    is_long_get, wants_categorized_labels,
+    in_current_request, is_long_get, wants_categorized_labels,
 };
 use tokio::sync::Semaphore;
 
@@ -214,7 +214,7 @@ async fn serve_inner(
     let slow_after = shared.log_queries_longer_than;
     let line = QueryLine::begin(slow_after, endpoint.clone(), (&tenant, user), range, audit, &parts.headers);
     let mut active = Active { shared: shared.clone(), scope, listed, line };
-    let handling = endpoints::handle(shared.engine.clone(), endpoint, call);
+    let handling = spawn_roaming(in_current_request(endpoints::handle(shared.engine.clone(), endpoint, call)));
     let result = tokio::select! {
         result = tokio::time::timeout(timeout, handling) => result.unwrap_or_else(|_| Err(QueryError::timed_out())),
         error = active.listed.cancelled() => Err(error),

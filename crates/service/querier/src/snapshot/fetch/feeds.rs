@@ -11,11 +11,9 @@ use futures::{
 };
 use skald_logql::demoted;
 use skald_model::Rows;
+use skald_runtime::{RoamingTask, spawn_roaming};
 use skald_segment::RowSource;
-use tokio::{
-    sync::mpsc::{self, error::TryRecvError},
-    task::JoinSet,
-};
+use tokio::sync::mpsc::{self, error::TryRecvError};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{
@@ -45,7 +43,7 @@ type Messages = BoxStream<'static, Result<Message, Failure>>;
 /// The tasks that fetch for one job. Dropping it aborts them, and stops the job before its next page.
 pub(crate) struct Fetching {
     context: Arc<ReadContext>,
-    tasks: JoinSet<()>,
+    tasks: Vec<RoamingTask<()>>,
     content: Content,
     /// Whether the feeds drop the pushed copies of imported rows.
     drops_imported: bool,
@@ -58,7 +56,7 @@ impl Fetching {
     pub(crate) fn new(context: &Arc<ReadContext>) -> Self {
         let cancelled = CancellationToken::new();
         let _cancel = cancelled.clone().drop_guard();
-        let (context, tasks) = (context.clone(), JoinSet::new());
+        let (context, tasks) = (context.clone(), Vec::new());
         Self { context, tasks, content: Content::Whole, drops_imported: false, cancelled, _cancel }
     }
 
@@ -97,7 +95,7 @@ impl Fetching {
             messages = without_copies(self.context.clone(), messages);
         }
         let (sender, receiver) = mpsc::channel(FETCHES_AHEAD);
-        self.tasks.spawn(async move {
+        self.tasks.push(spawn_roaming(async move {
             let mut messages = messages.chain(stream::iter([Ok(Message::End)]));
             while let Some(message) = messages.next().await {
                 let has_failed = message.is_err();
@@ -105,7 +103,7 @@ impl Fetching {
                     return;
                 }
             }
-        });
+        }));
         let (context, cancelled) = (self.context.clone(), self.cancelled.clone());
         let pages = Vec::new().into_iter();
         RowFeed::Fetched(FeedReceiver { messages: Some(receiver), pages, context, content: self.content, cancelled })

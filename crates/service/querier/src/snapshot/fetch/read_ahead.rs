@@ -10,8 +10,8 @@ use std::{collections::BTreeSet, sync::Arc};
 use futures::{Stream, StreamExt, stream::BoxStream};
 use parking_lot::Mutex;
 use skald_memory::{Part, Share};
+use skald_runtime::spawn_roaming;
 use tokio::sync::Notify;
-use tokio_util::task::AbortOnDropHandle;
 
 use crate::{error::Failure, fetcher::Fetcher};
 
@@ -74,9 +74,7 @@ impl ReadAhead {
         F: Future<Output = Result<T, Failure>> + Send + 'static,
     {
         let admitted = steps.then(move |step| self.clone().admit(step));
-        let tasks = admitted.map(move |(step, reserved)| AbortOnDropHandle::new(tokio::spawn(work(step, reserved))));
-        let results = tasks.buffered(STEPS_MAX);
-        results.map(|joined| joined?).boxed()
+        admitted.map(move |(step, reserved)| spawn_roaming(work(step, reserved))).buffered(STEPS_MAX).boxed()
     }
 
     async fn admit<S>(self: Arc<Self>, step: S) -> (S, Reservation) {

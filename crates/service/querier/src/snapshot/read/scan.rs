@@ -16,8 +16,8 @@ use futures::{StreamExt, stream};
 use skald_logql_engine::RangeNeed;
 use skald_model::{TimeSet, coverage::Mark};
 use skald_planner::{Action, Need};
+use skald_runtime::spawn_roaming;
 use skald_segment::{Columns, LineSelection, MetadataSelection, Reduction};
-use tokio_util::task::AbortOnDropHandle;
 
 pub(crate) use request::ScanRequest;
 
@@ -156,9 +156,9 @@ async fn read_unique<C: Consumer>(
     // Tasks of their own do not hold resources that others wait for while the read-ahead is full.
     let plans = stream::iter(jobs).map(move |slices| {
         let (context, request) = shared.clone();
-        AbortOnDropHandle::new(tokio::spawn(plan_pages(context, request, slices)))
+        spawn_roaming(plan_pages(context, request, slices))
     });
-    delivery.pages(request.clone(), plans.buffered(JOBS_AHEAD).map(|joined| joined?)).await
+    delivery.pages(request.clone(), plans.buffered(JOBS_AHEAD)).await
 }
 
 /// Divides `slices` into those of each job.
