@@ -3,6 +3,7 @@
 //! It consists of tagged blocks, so optional parts such as filters and histograms can be added, and readers that do not
 //! support them skip them.
 
+mod compacted;
 mod encode;
 mod format1_pages;
 pub(crate) mod format1_streams;
@@ -80,6 +81,8 @@ pub struct SectionIndex {
     fields: Option<FieldsBlock>,
     histogram: Option<Arc<LazyHistogram>>,
     settings: Option<Bytes>,
+    /// The highest codec tag of the blocks of the index region.
+    block_codec: u8,
     is_verbatim: bool,
     row_sums: Option<Arc<RowSums>>,
     index_offset: u64,
@@ -238,6 +241,7 @@ impl SectionIndex {
             fields,
             histogram,
             settings,
+            block_codec: headers.iter().map(|header| header.codec).max().unwrap_or_default(),
             is_verbatim,
             row_sums,
             index_offset: entry.index.start,

@@ -48,6 +48,7 @@ impl<'a> ColumnHeads<'a> {
             pool: pool_place,
             sketch_keys: sketch_keys.into_boxed_slice(),
             reads_timestamps: heads.iter().any(ColumnHead::reads_timestamps),
+            codec: head.codec,
             data_len: head.finish()?,
         };
         let heads = heads.into_iter().map(|column| within_pool(column, pool.as_ref()).map(OnceCell::from));

@@ -11,6 +11,7 @@ use super::{
     cache::{PageCache, Part},
     fields_block::PageFields,
     offsets::SharedOffsets,
+    page_head::PageHead,
     path_tree::DerivedPathIndex,
     shapes::SectionShapes,
 };
@@ -119,6 +120,14 @@ impl PlannedShapes {
     /// Decodes the description if the head has it. The result is not kept, since plans have many pages.
     pub(crate) fn in_head(&self) -> Option<PageDescription> {
         PageDescription::decode(&(self.head[0] == IN_HEAD).then(|| self.head.slice(1..))?, self.offsets.clone())
+    }
+
+    /// Returns the highest codec tag that the head shows.
+    pub(crate) fn codec(&self) -> Option<u8> {
+        match self.in_payload() {
+            Some(place) => Some(place.codec),
+            None => Some(PageHead::read(self.in_head()?.page(), 0)?.columns.offsets.codec),
+        }
     }
 
     /// Returns the memory of the decoded description.

@@ -19,6 +19,8 @@ pub(crate) struct HeadOffsets {
     pub(crate) sketch_keys: Box<[u32]>,
     /// True if a column is stored relative to the timestamps of its rows.
     pub(crate) reads_timestamps: bool,
+    /// The highest codec tag of the payloads.
+    pub(crate) codec: u8,
     /// In format 1, the size of all payloads.
     pub(crate) data_len: usize,
 }

@@ -37,7 +37,7 @@ impl Block {
 #[derive(Clone, Debug)]
 pub(crate) struct Header {
     pub(crate) tag: u64,
-    codec: u8,
+    pub(crate) codec: u8,
     pub(crate) raw_len: u64,
     crc: u32,
     /// Its stored bytes, relative to the start of the region.

@@ -1,6 +1,6 @@
-//! The rule for flushed sections that a fold copies instead of encoding their rows again.
+//! The rule for flushed sections that ingesters encode completely, so that a fold copies them instead of encoding their rows again.
 //!
-//! Ingesters and compactors share it, so that the costly encoding of most rows happens once.
+//! A fold also copies the smaller sections that ingesters complete for queries.
 
 use crate::encoding::codec::Codec;
 
@@ -10,7 +10,7 @@ const SECTION_BYTES_MIN: u64 = 2 << 20;
 /// A stream takes about 50 stored bytes of a section's tables. With fewer bytes of rows, that share shows in its size.
 const STREAM_BYTES_MIN: u64 = 8 << 10;
 
-/// Returns whether a section with `raw_bytes` of lines and metadata in `streams` is large enough to be adopted.
+/// Returns whether a section with `raw_bytes` of lines and metadata in `streams` is large enough to be completed for a fold.
 pub fn is_worth_adopting(raw_bytes: u64, streams: u64) -> bool {
     raw_bytes >= SECTION_BYTES_MIN.max(streams.saturating_mul(STREAM_BYTES_MIN))
 }

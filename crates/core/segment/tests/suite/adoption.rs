@@ -66,3 +66,26 @@ fn pages_that_are_large_enough_end_with_their_service() {
     let index = index(&object, &directory(&object).sections[0]);
     assert_eq!(index.pages().iter().map(|page| page.rows).collect::<Vec<_>>(), [3000, 3010, 10]);
 }
+
+#[test]
+fn a_compacted_section_shows_its_settings() {
+    let note = |i: i64| format!("{}{}", "ab".repeat(i as usize % 40), "cd".repeat(i as usize % 37));
+    // Without metadata, only the heads of the columns name the codec.
+    let rows: Vec<Row> = (0..500).map(|i| row("a", i, 0, &format!("level=info note={}", note(i)))).collect();
+    let codecs = [Codec::default(), Codec::Lz4, Codec::Snappy, Codec::None];
+    let settings = || codecs.into_iter().flat_map(|codec| [(codec, true), (codec, false)]);
+    for written @ (codec, fields) in settings() {
+        for level in [Level::FOLDED, Level::FLUSHED] {
+            let options = WriterOptions { codec, ..WriterOptions::complete(fields) };
+            let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
+            writer.begin_section(key("fake"), level, 1, sources()).unwrap();
+            writer.push(&to_rows(&rows)).unwrap();
+            let object = Bytes::from(writer.finish(None).unwrap().0);
+            let index = index(&object, &directory(&object).sections[0]);
+            for asked in settings() {
+                let expect = level == Level::FOLDED && asked == written;
+                assert_eq!(index.is_compacted_with(asked.0, asked.1), expect, "{written:?} {level:?} {asked:?}");
+            }
+        }
+    }
+}

@@ -105,12 +105,14 @@ pub(crate) struct HeadReader<'a> {
     chunk_ends: Vec<usize>,
     chunk: Option<usize>,
     pub(super) format: SegmentFormat,
+    /// The highest codec tag of the payloads so far.
+    pub(crate) codec: u8,
 }
 
 impl<'a> HeadReader<'a> {
     pub(crate) fn new(bytes: &'a [u8], format: SegmentFormat) -> Self {
         let reader = Reader::new(bytes);
-        Self { bytes, reader, at: 0, entries_len: None, chunk_ends: Vec::new(), chunk: None, format }
+        Self { bytes, reader, at: 0, entries_len: None, chunk_ends: Vec::new(), chunk: None, format, codec: 0 }
     }
 
     /// Creates a reader for heads that lie within a column of format 2. Their stored parts are in [`Payloads::nested`].
@@ -189,6 +191,7 @@ impl<'a> HeadReader<'a> {
         };
         let range = self.at..self.at.checked_add(len)?;
         self.at = range.end;
+        self.codec = self.codec.max(tag - STORED);
         Some(Payload::Stored { codec: tag - STORED, raw_len, range, chunk })
     }
 
