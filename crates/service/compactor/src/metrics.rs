@@ -70,7 +70,7 @@ impl CompactorMetrics {
             objects: registry.metric("skald_compactor_objects", "Flushed objects folded"),
             rows: registry.metric("skald_compactor_rows", "Rows read by committed jobs"),
             adopted_rows: registry
-                .metric("skald_compactor_adopted_rows", "Rows folded or moved without being encoded again"),
+                .metric("skald_compactor_adopted_rows", "Rows folded, merged or moved without being encoded again"),
             duplicates: registry.metric("skald_compactor_duplicates", "Copies dropped by committed jobs"),
             bytes_written: registry.metric("skald_compactor_written_bytes", "Bytes of pack objects written"),
             sections: registry.metric("skald_compactor_sections", "Sections made by committed jobs"),

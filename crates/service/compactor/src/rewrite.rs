@@ -2,7 +2,7 @@
 //!
 //! - `group`: the input that a job selects.
 //! - `split`, `task`, `messages`: spread a job over cores and compactors.
-//! - `adopt`, `copies`: keep large flushed sections and moved ones as they are, if they have no copies. `probe` looks for copies early.
+//! - `adopt`, `copies`: keep flushed, merged and moved sections as they are, if they have no copies. `probe` looks for copies early.
 //! - `slices`: cuts a group into slices that fit in memory.
 //! - `reader`, `pages`, `requests`: read indexes and pages, for all jobs. A rewrite reads ahead.
 //! - `rows`, `stored`, `variants`: merge and deduplicate the rows of a slice.

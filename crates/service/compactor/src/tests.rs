@@ -2,6 +2,7 @@ mod adoption;
 mod capacity;
 mod clock;
 mod cluster;
+mod copying;
 mod damage;
 mod deletion;
 mod demoted;

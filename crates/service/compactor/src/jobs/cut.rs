@@ -108,7 +108,8 @@ pub(super) async fn merge_first(
     let Some(Overlap { reason, group, .. }) = found else { return Ok(None) };
     let change = Change { removed: group.inputs.iter().map(Entry::key).collect(), ..Change::default() };
     let created = Timestamp(context.wall_clock.now_ns());
-    let written = context.rewrite_and_commit(vec![rewrite_group(group, reason, &base)], change, created).await?;
+    let group = rewrite_group(group, reason, &base, &context.config.merge);
+    let written = context.rewrite_and_commit(vec![group], change, created).await?;
     let summary = FoldSummary { merges: written.commits(), ..written };
     context.metrics.count(&summary);
     Ok(Some(summary))

@@ -1,17 +1,21 @@
 //! Folding: turns flushed objects into sections that store every row once.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, HashSet},
+    time::Duration,
+};
 
-use skald_catalog::{Change, Entry, FoldPolicy, MergePolicy, View, day_of, plan_days, plan_fold};
+use skald_catalog::{Change, DayShape, Entry, FoldPolicy, MergePolicy, NewDays, View, day_of, plan_days, plan_fold};
 use skald_model::{CommitVector, Timestamp, Writer};
-use skald_segment::SectionKey;
+use skald_runtime::blocking;
+use skald_segment::{SectionKey, is_worth_adopting};
 
 use super::context::Context;
 use crate::{
     config::CompactorConfig,
     division::Division,
     error::CompactError,
-    rewrite::{CopyProbe, Copying, Group, Input},
+    rewrite::{CopyProbe, Copying, Group, Input, Reader, read_indexes},
     summary::FoldSummary,
 };
 
@@ -94,8 +98,9 @@ impl FoldJob {
         self.watch = CopyWatch::default();
         let Some(upto) = planned else { return Ok(None) };
         let now = Timestamp(context.wall_clock.now_ns());
+        let days = Box::pin(new_days(context, &upto, now)).await?;
         let FoldInput { groups, objects, ended } =
-            FoldInput::select(context.state.view(), &upto, now, &context.config.merge);
+            FoldInput::select(context.state.view(), &upto, &days, &context.config.merge);
         let change = Change { consumed: upto, ended, ..Change::default() };
         let written = context.rewrite_and_commit(groups, change, now).await?;
         let summary = FoldSummary { objects, folds: written.commits(), ..written };
@@ -115,6 +120,40 @@ impl FoldJob {
     }
 }
 
+/// Decides which past days a fold up to the positions `upto` writes as one window.
+async fn new_days(context: &Context, upto: &CommitVector, now: Timestamp) -> Result<NewDays, CompactError> {
+    let (view, policy) = (context.state.view(), &context.config.merge);
+    let objects: Vec<_> =
+        view.unfolded().filter(|(writer, seq, _)| *seq <= upto.get(writer)).filter_map(|item| item.2).collect();
+    let flushed = objects.iter().flat_map(|object| &object.directory.sections);
+    let mut days = plan_days(flushed, view.content().entries(), now, policy);
+    for (day, shape) in std::mem::take(&mut days.doubtful) {
+        let mut inputs = Vec::new();
+        for object in &objects {
+            let sections = object.directory.sections.iter().filter(|section| day_of(&section.key) == day);
+            inputs.extend(sections.map(|section| Input::from(Entry::flushed(&object.object, section))));
+        }
+        let streams = streams_of_widest_window(context, &inputs).await?;
+        days.decide(day, DayShape { streams, ..shape }, now, policy);
+    }
+    Ok(days)
+}
+
+/// Counts the distinct streams of each window of `inputs`, as its merge would find them. Returns the highest count.
+async fn streams_of_widest_window(context: &Context, inputs: &[Input]) -> Result<u64, CompactError> {
+    let reader = Reader::direct(context.state.catalog().store().clone()).reserving(context.rewriter.memory());
+    let indexes = read_indexes(&reader, inputs).await?;
+    let counted = blocking(move || {
+        let mut windows: BTreeMap<Timestamp, HashSet<u64>> = BTreeMap::new();
+        for index in &indexes {
+            let streams = index.streams().iter().map(|stream| stream.labels().hash64());
+            windows.entry(index.key().window_start).or_default().extend(streams);
+        }
+        windows.values().map(|streams| streams.len() as u64).max().unwrap_or_default()
+    });
+    counted.await.map_err(CompactError::from_blocking)
+}
+
 /// The part of the unfolded logs that one fold consumes.
 struct FoldInput {
     /// One group per tenant and window, or per tenant and day. More if their indexes are too large for one.
@@ -126,10 +165,7 @@ struct FoldInput {
 
 impl FoldInput {
     /// Groups the sections in the unfolded logs of `view` up to the positions `upto`.
-    fn select(view: &View, upto: &CommitVector, now: Timestamp, policy: &MergePolicy) -> Self {
-        let flushed = view.unfolded().filter(|(writer, seq, _)| *seq <= upto.get(writer)).filter_map(|item| item.2);
-        let flushed = flushed.flat_map(|object| &object.directory.sections);
-        let days = plan_days(flushed, view.content().entries(), now, policy);
+    fn select(view: &View, upto: &CommitVector, days: &NewDays, policy: &MergePolicy) -> Self {
         let (mut objects, mut ended) = (0, Vec::new());
         let mut inputs: BTreeMap<SectionKey, Vec<Input>> = BTreeMap::new();
         for (writer, _, object) in view.unfolded().filter(|(writer, seq, _)| *seq <= upto.get(writer)) {
@@ -147,13 +183,18 @@ impl FoldInput {
         let groups =
             inputs.into_iter().flat_map(|(key, inputs)| Group::bounded(&key, inputs, policy.group_streams_max));
         let groups = groups.map(|mut group| {
-            // No merge would follow to build the full-text index of such a window.
-            let is_one_flush = group.inputs.iter().all(|input| input.object == group.inputs[0].object);
-            if is_one_flush && days.divided.contains(&day_of(&group.key)) {
-                group.copying = Copying::Nothing;
-            }
+            group.copying = if must_encode(&group, days) { Copying::Nothing } else { Copying::Flushed };
             group.compared_with_imports(view.content())
         });
         Self { groups: groups.collect(), objects, ended }
     }
+}
+
+/// No merge follows the fold of a single flush. So in a backfill, the fold itself builds the full-text index of a divided
+/// day's window, and joins the sections of a promoted day if all are small.
+fn must_encode(group: &Group, days: &NewDays) -> bool {
+    let is_one_flush = group.inputs.iter().all(|input| input.object == group.inputs[0].object);
+    let is_large = |input: &Input| is_worth_adopting(input.section.raw_bytes, input.section.streams);
+    let is_thin_day = days.promoted.contains(&group.key) && !group.inputs.iter().any(is_large);
+    is_one_flush && (is_thin_day || days.divided.contains(&day_of(&group.key)))
 }

@@ -4,7 +4,7 @@ mod order;
 
 use std::{collections::HashSet, time::Duration};
 
-use skald_catalog::{Change, Content, Entry, MergeGroup, MergeReason, plan_merges, plan_moves};
+use skald_catalog::{Change, Content, Entry, MergeGroup, MergePolicy, MergeReason, plan_merges, plan_moves};
 use skald_model::{CommitVector, TenantId, Timestamp};
 
 use self::order::Order;
@@ -71,7 +71,8 @@ impl MergeJob {
         };
         let windows = job.groups.iter().map(|group| group.key.clone()).collect();
         let removed = job.groups.iter().flat_map(|group| &group.inputs).map(Entry::key).collect();
-        let groups = job.groups.into_iter().map(|group| rewrite_group(group, job.reason, &base)).collect();
+        let policy = &context.config.merge;
+        let groups = job.groups.into_iter().map(|group| rewrite_group(group, job.reason, &base, policy)).collect();
         let written = context.rewrite_and_commit(groups, Change { removed, ..Change::default() }, now).await;
         if written.as_ref().is_err_and(is_fault_of_job) {
             self.order.failed(windows);
@@ -85,6 +86,7 @@ impl MergeJob {
             generation = summary.generation,
             sections = summary.sections,
             rows = summary.rows,
+            adopted_rows = summary.adopted_rows,
             duplicates = summary.duplicates,
             written_bytes = summary.written_bytes,
             "merged"
@@ -143,7 +145,7 @@ fn runs_beyond<'a>(entries: &[&'a Entry], horizon: &CommitVector, consumed: &Com
 }
 
 /// Converts a planned group into the input of a rewrite.
-pub(super) fn rewrite_group(group: MergeGroup, reason: MergeReason, content: &Content) -> Group {
+pub(super) fn rewrite_group(group: MergeGroup, reason: MergeReason, content: &Content, policy: &MergePolicy) -> Group {
     if reason == MergeReason::Move {
         return Group::moving(&group.inputs[0]);
     }
@@ -153,5 +155,6 @@ pub(super) fn rewrite_group(group: MergeGroup, reason: MergeReason, content: &Co
     let existing = if in_run { Vec::new() } else { group.existing.into_iter().map(Input::from).collect() };
     let inputs = group.inputs.into_iter().map(Input::from).collect();
     // The fold has compared these rows already, but an import may have been committed meanwhile.
-    Group::new(group.key, inputs).joining(target_run, existing).compared_with_imports(content)
+    let group = Group::new(group.key, inputs).joining(target_run, existing).compared_with_imports(content);
+    if reason.may_copy() { group.copying_large(policy) } else { group }
 }

@@ -1,12 +1,16 @@
-//! Adoption: a flushed or moved section joins a run as it is, if encoding its rows again would neither drop nor add anything.
+//! Adoption: a flushed, merged or moved section joins a run as it is, if encoding its rows again would neither drop nor add anything.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+};
 
 use futures::future::{try_join, try_join_all};
 use skald_copies::Overlaps;
 use skald_model::SegmentFormat;
 use skald_retention::{Retention, Visible};
-use skald_segment::{LabelFilter, Level, PACK_BYTES, SectionEntry, SectionIndex, is_worth_adopting, verify_checksums};
+use skald_runtime::blocking;
+use skald_segment::{LabelFilter, Level, PACK_BYTES, SectionEntry, SectionIndex, verify_checksums};
 
 use super::{
     copies::Indexed,
@@ -20,18 +24,15 @@ use crate::{background, error::CompactError};
 /// Bytes of the sections that are fetched at a time, unless one is larger.
 const FETCHED_BYTES_MAX: u64 = 32 << 20;
 
-/// Returns whether the entries allow `input` to be adopted. A flush has a section for each retention class, so its sections
-/// among `all` count together.
-fn is_of_large_flush(input: &Input, all: &[Input]) -> bool {
-    let section = &input.section;
-    let siblings = all.iter().filter(|other| other.object == input.object && other.section.key == section.key);
-    let sum = |size: fn(&SectionEntry) -> u64| siblings.clone().map(|other| size(&other.section)).sum();
-    section.level == Level::FLUSHED
-        && (is_worth_adopting(section.raw_bytes, section.streams)
-            || is_worth_adopting(sum(|it| it.raw_bytes), sum(|it| it.streams)))
-}
+/// A pack closes only after the slice that fills it, so the section of a merge may exceed [`PACK_BYTES`].
+const MERGED_BYTES_MAX: u64 = PACK_BYTES + PACK_BYTES / 3;
 
-/// Returns the positions of the inputs that can be adopted if they have no copies in their own streams.
+/// A query for one stream opens every copied section. So a merge copies only a section that has at least one part in this
+/// many of its streams' lines, however many earlier merges the window had.
+const SHARE_DIVISOR: u64 = 8;
+
+/// Returns the positions of the inputs that can be adopted if they have no copies in their own streams. A section is copied
+/// whole, so a merge encodes one of more than `held_bytes_max` instead, slice by slice.
 pub(super) fn candidates(
     group: &Group,
     indexes: &[Arc<SectionIndex>],
@@ -39,19 +40,21 @@ pub(super) fn candidates(
     retention: &Retention,
     visible: &Visible,
     variants: &Overlaps,
+    held_bytes_max: u64,
 ) -> BTreeSet<usize> {
     let variant_times = variants.times();
     let mut candidates = BTreeSet::new();
-    for (position, (input @ Input { section, skipped_pages, .. }, index)) in
-        group.inputs.iter().zip(indexes).enumerate()
-    {
-        let is_complete = match group.copying {
-            Copying::Nothing => false,
-            Copying::LargeFlushes => is_of_large_flush(input, &group.inputs) && packs.would_encode_like(index),
-            Copying::Encoded => !index.is_as_flushed() && index.format() == SegmentFormat::NEWEST,
+    for (position, (Input { section, skipped_pages, .. }, index)) in group.inputs.iter().zip(indexes).enumerate() {
+        let (is_complete, bytes_max) = match &group.copying {
+            Copying::Nothing => continue,
+            Copying::Flushed => (section.level == Level::FLUSHED && packs.is_flushed_alike(index), PACK_BYTES),
+            Copying::Merged(large) => {
+                (large.contains(&position) && packs.is_compacted_alike(index), MERGED_BYTES_MAX.min(held_bytes_max))
+            }
+            Copying::Encoded => (!index.is_as_flushed() && index.format() == SegmentFormat::NEWEST, PACK_BYTES),
         };
         if is_complete
-            && section.stored_bytes <= PACK_BYTES
+            && section.stored_bytes <= bytes_max
             && skipped_pages.is_empty()
             && index.streams().iter().all(|stream| visible.hiding(&stream.labels(), stream.times()).is_empty())
             && has_one_class(index, retention)
@@ -70,29 +73,54 @@ fn has_one_class(index: &SectionIndex, retention: &Retention) -> bool {
     retention.uniform().is_some() || retention.classes(streams(), |labels| labels).len() <= 1
 }
 
+/// Returns the `candidates` that have a large share of the lines that their streams have in all `indexes`.
+fn with_large_share(indexes: &[Arc<SectionIndex>], mut candidates: BTreeSet<usize>) -> BTreeSet<usize> {
+    let mut totals: HashMap<u64, u64> = HashMap::new();
+    for stream in indexes.iter().flat_map(|index| index.streams().iter()) {
+        *totals.entry(stream.labels().hash64()).or_default() += stream.raw_bytes;
+    }
+    candidates.retain(|&position| {
+        let streams = indexes[position].streams();
+        let own: u64 = streams.iter().map(|stream| stream.raw_bytes).sum();
+        let all: u64 = streams.iter().map(|stream| totals[&stream.labels().hash64()]).sum();
+        own >= all / SHARE_DIVISOR
+    });
+    candidates
+}
+
 /// Copies those `candidates` among the inputs of `group` into `run` that are intact and have no copies. Returns
 /// the other inputs.
 pub(super) async fn adopt(
     reader: &Reader,
     group: &Group,
     indexes: Vec<Arc<SectionIndex>>,
-    candidates: BTreeSet<usize>,
+    mut candidates: BTreeSet<usize>,
     run: TargetRun,
+    held_bytes_max: u64,
     packs: &mut Packs,
 ) -> Result<Indexed, CompactError> {
+    if matches!(group.copying, Copying::Merged(_)) && !candidates.is_empty() {
+        let indexes = indexes.clone();
+        let retained = blocking(move || with_large_share(&indexes, candidates));
+        candidates = retained.await.map_err(CompactError::from_blocking)?;
+    }
     let all = Indexed { inputs: group.inputs.clone(), indexes };
     if candidates.is_empty() {
         return Ok(all);
     }
     let unique = all.without_copies(reader, candidates, all.collisions().await?).await?;
     let mut is_adopted = vec![false; group.inputs.len()];
-    for batch in batches(&group.inputs, unique) {
+    let common_sources = group.common_sources();
+    for batch in batches(&group.inputs, unique, FETCHED_BYTES_MAX.min(held_bytes_max)) {
         let reads: Vec<_> = batch.iter().map(|&position| read_section(reader, &group.inputs[position])).collect();
         for (section, position) in try_join_all(reads).await?.into_iter().zip(batch) {
             let verified = background::compute(move || verified(section)).await?;
             let Some(mut section) = verified else { continue };
             section.entry =
                 SectionEntry { key: group.key.clone(), level: run.level(), run_id: run.run_id, ..section.entry };
+            if let Some(sources) = &common_sources {
+                section.entry.sources = sources.clone();
+            }
             packs.copy(section).await?;
             is_adopted[position] = true;
         }
@@ -107,14 +135,14 @@ pub(super) async fn adopt(
 }
 
 /// Groups the `positions` of `inputs` that are fetched together.
-fn batches(inputs: &[Input], positions: BTreeSet<usize>) -> Vec<Vec<usize>> {
+fn batches(inputs: &[Input], positions: BTreeSet<usize>, bytes_max: u64) -> Vec<Vec<usize>> {
     let mut batches: Vec<Vec<usize>> = Vec::new();
     let mut bytes = 0;
     for position in positions {
         let size = inputs[position].section.stored_bytes;
         bytes += size;
         match batches.last_mut() {
-            Some(batch) if bytes <= FETCHED_BYTES_MAX && batch.len() < INPUT_READS_MAX => batch.push(position),
+            Some(batch) if bytes <= bytes_max && batch.len() < INPUT_READS_MAX => batch.push(position),
             _ => {
                 batches.push(vec![position]);
                 bytes = size;

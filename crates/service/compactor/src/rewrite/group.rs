@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use skald_catalog::{Content, Entry};
+use skald_catalog::{Content, Entry, MergePolicy};
 use skald_model::{CommitVector, Timestamp, imported};
 use skald_segment::{Level, SectionEntry, SectionKey};
 
@@ -24,10 +24,13 @@ impl From<Entry> for Input {
 }
 
 /// The inputs that may be copied instead of encoded again.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Copying {
     Nothing,
-    LargeFlushes,
+    /// Complete flushed sections, for a fold.
+    Flushed,
+    /// The inputs at these positions, if a compactor has encoded them. For a merge.
+    Merged(BTreeSet<usize>),
     /// Sections that a compactor has encoded, for a job that only moves them to another object.
     Encoded,
 }
@@ -53,7 +56,7 @@ impl Group {
     /// A group whose output is a new run.
     pub(crate) fn new(key: SectionKey, inputs: Vec<Input>) -> Self {
         let (existing, imported) = Default::default();
-        Self { key, inputs, copying: Copying::LargeFlushes, target_run: None, existing, imported, generation: 0 }
+        Self { key, inputs, copying: Copying::Nothing, target_run: None, existing, imported, generation: 0 }
     }
 
     /// Divides `inputs` into groups whose [index weights](SectionEntry::index_weight) add up to at most `weight_max`.
@@ -89,6 +92,17 @@ impl Group {
     /// A group that moves one section to another object.
     pub(crate) fn moving(entry: &Entry) -> Self {
         Self { copying: Copying::Encoded, ..Self::single(entry) }
+    }
+
+    /// Lets a merge copy the large sections of its window. Those of shorter windows are encoded, which joins their day.
+    pub(crate) fn copying_large(self, policy: &MergePolicy) -> Self {
+        let is_large = |section: &SectionEntry| {
+            section.key == self.key
+                && !imported::has_imported(&section.sources)
+                && policy.is_worth_copying(section.raw_bytes, section.index_weight())
+        };
+        let large = (0..self.inputs.len()).filter(|&position| is_large(&self.inputs[position].section)).collect();
+        Self { copying: Copying::Merged(large), ..self }
     }
 
     /// Makes the output join `run`, which consists of the `existing` sections.
@@ -133,6 +147,12 @@ impl Group {
             sources.raise(&imported::compared_source(), self.generation);
         }
         sources
+    }
+
+    /// The sources that all sections of the output must have, also the copied ones. The planner takes a run with different
+    /// sources for the output of a fold, and would merge it again and again.
+    pub(super) fn common_sources(&self) -> Option<CommitVector> {
+        matches!(self.copying, Copying::Merged(_)).then(|| self.sources())
     }
 }
 

@@ -120,12 +120,17 @@ impl Packs {
         Ok(())
     }
 
-    /// Returns whether the flushed section with this `index` is encoded as a new one would be.
-    pub(super) fn would_encode_like(&self, index: &SectionIndex) -> bool {
+    /// Returns whether the section with this `index` was flushed with the settings that a new one would get.
+    pub(super) fn is_flushed_alike(&self, index: &SectionIndex) -> bool {
         index.is_complete(self.codec(index.key()), self.settings.field_columns)
     }
 
-    /// Ends the open section, if any, and adds one of at most [`PACK_BYTES`] as it is.
+    /// Returns whether a compactor has encoded the section with this `index` with the settings that a new one would get.
+    pub(super) fn is_compacted_alike(&self, index: &SectionIndex) -> bool {
+        index.is_compacted_with(self.codec(index.key()), self.settings.field_columns)
+    }
+
+    /// Ends the open section, if any, and adds one as it is.
     pub(super) async fn copy(
         &mut self,
         StoredSection { entry, data, index }: StoredSection,
@@ -136,8 +141,7 @@ impl Packs {
         }
         let mut writer = self.take()?;
         let copied = blocking(move || writer.copy_section(entry, &data, &index).map(|()| writer));
-        self.open = Some(copied.await.map_err(CompactError::from_blocking)??);
-        Ok(())
+        self.put_back(copied.await.map_err(CompactError::from_blocking)??).await
     }
 
     /// Takes the writer of the open section, starting a pack if needed. Return it with [`Packs::put_back`].

@@ -100,8 +100,11 @@ impl<'a> Task<'a> {
         // Each group gets its own run id, even within one window, because groups may duplicate each other's rows.
         let run = group.target_run.unwrap_or_else(|| TargetRun { run_id: self.packs.new_run(), late: false });
         let overlaps = variants::overlaps(&group.inputs, &indexes);
-        let candidates = adopt::candidates(group, &indexes, &self.packs, &retention, &visible, &overlaps);
-        let rest = Box::pin(adopt::adopt(&self.reader, group, indexes, candidates, run, &mut self.packs)).await?;
+        // Copying decodes no pages, so it has their memory too.
+        let held_max = 2 * self.fetched_bytes_max;
+        let candidates = adopt::candidates(group, &indexes, &self.packs, &retention, &visible, &overlaps, held_max);
+        let mut rest =
+            Box::pin(adopt::adopt(&self.reader, group, indexes, candidates, run, held_max, &mut self.packs)).await?;
         let adopted = row_count(&group.inputs) - row_count(&rest.inputs);
         self.rows.add(RowCounts { read: adopted, adopted, ..RowCounts::default() });
 
@@ -112,6 +115,10 @@ impl<'a> Task<'a> {
             let parts = split(&slices::sizes(&rest.indexes), count, SLICE_RAW_BYTES);
             let index_bytes: usize = rest.indexes.iter().map(|index| index.heap_bytes()).sum();
             let indexes = (index_bytes <= KEPT_INDEX_BYTES_MAX).then_some(rest.indexes);
+            // A part takes its sources from its inputs, also on another compactor, and the copied ones are not among them.
+            if let Some((input, sources)) = rest.inputs.first_mut().zip(group.common_sources()) {
+                input.section.sources = sources;
+            }
             let group = Group::new(group.key.clone(), rest.inputs);
             return Ok(parts
                 .into_iter()

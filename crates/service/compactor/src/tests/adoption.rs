@@ -1,8 +1,11 @@
-//! Folds adopt large sections without copies, and store the same rows as a merge of everything.
+//! Folds adopt complete sections without copies, and store the same rows as a merge of everything.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU64, Ordering::Relaxed},
+use std::{
+    ops::Range,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
 };
 
 use axum::{
@@ -21,6 +24,7 @@ use tower::ServiceExt;
 
 use super::{
     cluster::{Cluster, NOW_MS},
+    copying::final_round,
     deletion::delete_api,
     imported::{PUSHED, import, key, rows},
     site::Site,
@@ -33,7 +37,7 @@ fn cluster() -> Cluster {
     cluster
 }
 
-/// Flushes `texts` with one more row of a stream of its own, which makes the section large enough to be adopted.
+/// Flushes `texts` with one more row of a stream of its own, which makes the section large.
 async fn flush_large(cluster: &Cluster, id: &str, texts: &[&str]) {
     let rows = rows(texts, PUSHED);
     let mut padding = RowsBuilder::new();
@@ -61,7 +65,7 @@ async fn flushed(cluster: &Cluster, id: &str) -> Entry {
 }
 
 #[tokio::test]
-async fn exactly_the_large_sections_without_copies_are_adopted() {
+async fn exactly_the_complete_sections_without_copies_are_adopted() {
     for seed in 0..12 {
         let mut random = StdRng::seed_from_u64(seed);
         // Neighbours overlap in time, and often share a timestamp. Now and then they share a row.
@@ -71,20 +75,18 @@ async fn exactly_the_large_sections_without_copies_are_adopted() {
                 texts.push(format!("{} - {at} {} -", random.random_range(0..2), random.random_range(0..6)));
             }
         }
-        let adopting = cluster();
+        let mut adopting = cluster();
         let merging = Cluster::new();
         let mut expect = 0;
         for (number, own) in sections.iter().enumerate() {
             let id = format!("w{number}");
             let texts: Vec<&str> = own.iter().map(String::as_str).collect();
             merging.flush_rows(&id, 1, [(key(), rows(&texts, PUSHED))]).await;
-            if random.random_bool(0.3) {
-                adopting.flush_rows(&id, 1, [(key(), rows(&texts, PUSHED))]).await;
-                continue;
-            }
-            flush_large(&adopting, &id, &texts).await;
-            if sections.iter().flatten().filter(|text| own.contains(text)).count() == own.len() {
-                expect += own.len() as u64 + 1;
+            let is_complete = random.random_bool(0.7);
+            adopting.flush_options = if is_complete { WriterOptions::complete(true) } else { WriterOptions::default() };
+            adopting.flush_rows(&id, 1, [(key(), rows(&texts, PUSHED))]).await;
+            if is_complete && sections.iter().flatten().filter(|text| own.contains(text)).count() == own.len() {
+                expect += own.len() as u64;
             }
         }
         let summary = adopting.compactor().run_now().await.unwrap();
@@ -246,12 +248,24 @@ const HOUR_NS: i64 = 3_600_000_000_000;
 
 /// A section of 3 MB in 50 streams, in one hour of the day before yesterday.
 fn hour_of_pods(hour: i64) -> (SectionKey, Rows) {
+    hour_of(hour, 100..150, 0)
+}
+
+/// The same in these `apps`. The `offset` is 0 for even timestamps, and 1 for odd ones.
+fn hour_of(hour: i64, apps: Range<i64>, offset: i64) -> (SectionKey, Rows) {
+    let rows_of_app = 10_000 / (apps.end - apps.start);
     let day = (NOW_MS as i64 / 86_400_000 - 2) * 24 * HOUR_NS;
     let mut rows = RowsBuilder::new();
     for number in 0..10_000 {
-        let labels = Labels::from_pairs([("app", (100 + number / 200).to_string())]);
+        let labels = Labels::from_pairs([("app", (apps.start + number / rows_of_app).to_string())]);
         let line = format!("request {} {}", number * 7919 % 100_003, "was served in time ".repeat(15));
-        rows.push(&labels, Timestamp(day + hour * HOUR_NS + number % 200), PUSHED, line.as_bytes(), []);
+        rows.push(
+            &labels,
+            Timestamp(day + hour * HOUR_NS + number % rows_of_app * 2 + offset),
+            PUSHED,
+            line.as_bytes(),
+            [],
+        );
     }
     let window_start = Timestamp(day + hour / 2 * 2 * HOUR_NS);
     (SectionKey { window_start, window_len: 2 * HOUR_NS as u64, ..key() }, rows.finish())
@@ -271,6 +285,29 @@ async fn a_backfill_of_many_pods_keeps_its_windows_and_each_gets_a_full_text_ind
         assert_eq!(compactor.router().oneshot(request).await.unwrap().status(), status);
         assert_eq!(windows(&cluster).await, [(2, true), (2, true)]);
     }
+}
+
+#[tokio::test]
+async fn a_backfill_whose_flushes_overlap_is_merged_once() {
+    // The apps of the second flush, and the windows. One window suits 8 streams, but not 16.
+    for (apps, expect) in [(100..108, &[(24, true)][..]), (108..116, &[(2, true), (2, true)])] {
+        let mut cluster = cluster();
+        cluster.config.merge.short_range_bytes_max = 1 << 20;
+        cluster.flush_rows("i", 1, [0, 2].map(|hour| hour_of(hour, 100..108, 0))).await;
+        cluster.flush_rows("i", 2, [0, 2].map(|hour| hour_of(hour, apps.clone(), 1))).await;
+        assert_eq!(cluster.compactor().run_now().await.unwrap().adopted_rows, 40_000);
+        assert_eq!(final_round(&cluster, "rows").await, 40_000, "{apps:?}");
+        assert_eq!(windows(&cluster).await, expect);
+    }
+}
+
+#[tokio::test]
+async fn the_fold_joins_the_small_sections_of_a_day_that_has_one_flush() {
+    let cluster = cluster();
+    let later = SectionKey { window_start: Timestamp(1000), ..key() };
+    cluster.flush_rows("i", 1, [(key(), rows(&["a - 1 x -"], PUSHED)), (later, rows(&["a - 1001 x -"], PUSHED))]).await;
+    let summary = cluster.compactor().run_now().await.unwrap();
+    assert_eq!((summary.sections, summary.adopted_rows, summary.merges), (1, 0, 0));
 }
 
 #[tokio::test]

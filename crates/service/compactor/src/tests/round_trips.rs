@@ -13,7 +13,7 @@ use super::{cluster::NOW_MS, imported::key, sharing::rings, site::Site};
 
 const ROUND_TRIP: Duration = Duration::from_millis(30);
 
-/// Each of four ingesters flushes a section that is large enough to be adopted.
+/// Each of four ingesters flushes a large section, which the fold adopts.
 async fn flush(site: &Site, seq: u64) {
     for id in ["m0", "m1", "m2", "m3"] {
         let mut rows = RowsBuilder::new();

@@ -39,7 +39,7 @@ impl WindowRows {
         self.streams.iter().map(raw_bytes).sum()
     }
 
-    /// Returns whether a fold would adopt a section of this size.
+    /// Returns whether a section of this size is worth completing, so that a fold adopts it.
     pub(crate) fn is_worth_adopting(&self) -> bool {
         is_worth_adopting(self.raw_bytes(), self.streams.len() as u64)
     }

@@ -48,7 +48,7 @@ pub(crate) struct Spent {
 pub(super) struct Recent {
     /// Bytes of their batches.
     pub(super) bytes: u64,
-    /// Whether a fold would adopt their section.
+    /// Whether a flush would complete their section even if nobody queried it.
     pub(super) is_adopted: bool,
     /// Cost of the queries that have read them.
     pub(super) read_cost: u64,

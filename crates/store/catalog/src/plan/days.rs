@@ -5,7 +5,10 @@
 //! over five minutes then reads a page of each stream, or all pages if the streams are quiet. A day for which that is
 //! expensive keeps its windows until it is too old to be searched often. A promoted day is never split again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use skald_model::Timestamp;
 use skald_segment::{SectionEntry, SectionKey};
@@ -58,34 +61,58 @@ impl DayShape {
     }
 }
 
-/// Whether the `sections` of one tenant's day are promoted to one window at `now`.
-pub(super) fn should_promote(sections: &[&SectionEntry], now: Timestamp, policy: &MergePolicy) -> bool {
+/// Whether the `entries` of one tenant's day are promoted to one window at `now`.
+pub(super) fn should_promote(entries: &[&Entry], now: Timestamp, policy: &MergePolicy) -> bool {
+    let sections: Vec<&SectionEntry> = entries.iter().map(|entry| &entry.section).collect();
+    let Some(shape) = least_shape(&sections, policy) else { return false };
+    let suits = |shape: DayShape| shape.suits_one_window(day_of(&sections[0].key).window_start, now, policy);
+    // The first test spares most days the estimate.
+    suits(shape) && suits(DayShape { streams: peak_streams(&without_repeated_streams(entries)), ..shape })
+}
+
+/// The shape of a day with these `sections`, with a lower bound on its streams. `None` if the day has only one window, or
+/// is too large to be merged.
+fn least_shape(sections: &[&SectionEntry], policy: &MergePolicy) -> Option<DayShape> {
     // The sections of a window may all have the same streams.
     let mut windows: BTreeMap<Timestamp, u64> = BTreeMap::new();
     for section in sections {
         let streams = windows.entry(section.key.window_start).or_default();
         *streams = section.streams.max(*streams);
     }
-    if windows.len() < 2 {
-        return false;
-    }
-    let streams_of_windows = windows.values().copied().fold(0, u64::saturating_add);
     let sum =
         |size: fn(&SectionEntry) -> u64| sections.iter().map(|section| size(section)).fold(0, u64::saturating_add);
-    let (windows, stored_bytes) = (windows.len() as u64, sum(|section| section.stored_bytes));
-    let is_small = stored_bytes < policy.promote_bytes_max.saturating_mul(windows);
-    let fits = stored_bytes <= policy.job_bytes_max && sum(SectionEntry::index_weight) <= policy.group_streams_max;
     let shape = DayShape {
-        windows,
+        windows: windows.len() as u64,
         raw_bytes: sum(|section| section.raw_bytes),
-        streams: peak_streams(sections),
-        streams_of_windows,
+        streams: windows.values().copied().max()?,
+        streams_of_windows: windows.values().copied().fold(0, u64::saturating_add),
     };
-    is_small && fits && shape.suits_one_window(day_of(&sections[0].key).window_start, now, policy)
+    let stored_bytes = sum(|section| section.stored_bytes);
+    let is_small = stored_bytes < policy.promote_bytes_max.saturating_mul(shape.windows);
+    let fits = stored_bytes <= policy.job_bytes_max && sum(SectionEntry::index_weight) <= policy.group_streams_max;
+    (shape.windows > 1 && is_small && fits).then_some(shape)
+}
+
+/// A merge that copies leaves several sections with the same streams, whose times overlap at their ends. They have one run,
+/// the same sources and one retention class, and their ranges of labels overlap. Keeps only the one with the most streams.
+fn without_repeated_streams<'a>(entries: &[&'a Entry]) -> Vec<&'a SectionEntry> {
+    let mut entries = entries.to_vec();
+    entries.sort_by_key(|entry| Reverse(entry.section.streams));
+    let mut kept: BTreeMap<_, Vec<&SectionEntry>> = BTreeMap::new();
+    for Entry { section, keep, .. } in entries {
+        let others = kept.entry((&section.key, section.run_id, keep)).or_default();
+        let repeats = |other: &&SectionEntry| {
+            other.first < section.last && section.first < other.last && other.sources == section.sources
+        };
+        if !others.iter().any(repeats) {
+            others.push(section);
+        }
+    }
+    kept.into_values().flatten().collect()
 }
 
 /// Estimates [`DayShape::streams`]. An entry does not name its streams. Sections that follow each other in time mostly have
-/// the same streams. Sections that overlap have different streams, because each has its own owner or range of labels.
+/// the same streams. Sections that overlap mostly have different streams, because each has its own owner or range of labels.
 fn peak_streams(sections: &[&SectionEntry]) -> u64 {
     let changes = sections.iter().flat_map(|section| {
         let (from, to) = section.times();
@@ -108,6 +135,21 @@ pub struct NewDays {
     pub promoted: BTreeSet<SectionKey>,
     /// These days keep their windows.
     pub divided: BTreeSet<SectionKey>,
+    /// The flushes of a backfill overlap in time, and their entries do not show whether they have the same streams. That
+    /// decides these days, so the fold counts their streams and calls [`NewDays::decide`].
+    pub doubtful: BTreeMap<SectionKey, DayShape>,
+}
+
+impl NewDays {
+    /// Adds the `day` with this `shape` to the promoted or the divided days.
+    pub fn decide(&mut self, day: SectionKey, shape: DayShape, now: Timestamp, policy: &MergePolicy) {
+        let suits = shape.suits_one_window(day.window_start, now, policy);
+        if suits {
+            self.promoted.insert(day)
+        } else {
+            self.divided.insert(day)
+        };
+    }
 }
 
 /// Plans the days of a fold of the `flushed` sections. `entries` are all entries of a root.
@@ -128,14 +170,32 @@ pub fn plan_days<'a>(
     if !days.is_empty() {
         entries.into_iter().for_each(|entry| _ = days.remove(&day_of(&entry.section.key)));
     }
-    let (promoted, divided) = days.keys().cloned().partition(|day| should_promote(&days[day], now, policy));
-    NewDays { promoted, divided }
+    let mut planned = NewDays::default();
+    for (day, sections) in days {
+        let Some(least) = least_shape(&sections, policy) else {
+            planned.divided.insert(day);
+            continue;
+        };
+        let peak = DayShape { streams: peak_streams(&sections), ..least };
+        let suits = |shape: DayShape| shape.suits_one_window(day.window_start, now, policy);
+        if suits(least) == suits(peak) {
+            planned.decide(day, peak, now, policy);
+        } else {
+            planned.doubtful.insert(day, least);
+        }
+    }
+    planned
 }
 
 #[cfg(test)]
 mod tests {
+    use skald_model::Labels;
+
     use super::*;
-    use crate::state::samples::{entry, section};
+    use crate::{
+        KeepClass,
+        state::samples::{entry, section, vector},
+    };
 
     const HOUR: i64 = DAY_NS / 24;
 
@@ -151,12 +211,42 @@ mod tests {
         (0..2 * windows).flat_map(|hour| vec![flush(hour); owners as usize]).collect()
     }
 
+    fn is_promoted(sections: &[SectionEntry], now: Timestamp, policy: &MergePolicy) -> bool {
+        let entries: Vec<Entry> = sections.iter().map(|section| entry("o", section.clone())).collect();
+        should_promote(&Vec::from_iter(&entries), now, policy)
+    }
+
+    #[test]
+    fn copied_sections_count_their_streams_once() {
+        // The second section of each window: its labels, class, run and sources | whether it has the streams of the first
+        for case @ ((first, last), keep, run_id, sources, expect) in [
+            (("a", "m"), None, 7, "a1", true),
+            (("b", "z"), None, 7, "a1", true),
+            (("m", "z"), None, 7, "a1", false),
+            (("a", "m"), Some(KeepClass { seconds: 9, rules: 1 }), 7, "a1", false),
+            (("a", "m"), None, 8, "a1", false),
+            (("a", "m"), None, 7, "b1", false),
+        ] {
+            let labels = |app| Labels::from_pairs([("app", app)]);
+            let mut entries = Vec::new();
+            for pair in day(12, 6000, 1, 990).chunks(2) {
+                let earlier =
+                    SectionEntry { first: labels("a"), last: labels("m"), tmax: pair[1].tmin, ..pair[0].clone() };
+                let (first, last, sources) = (labels(first), labels(last), vector(sources));
+                let later = SectionEntry { first, last, run_id, sources, ..pair[1].clone() };
+                entries.extend([entry("o", earlier), Entry { keep, ..entry("o", later) }]);
+            }
+            let found = should_promote(&Vec::from_iter(&entries), Timestamp(2 * DAY_NS), &MergePolicy::default());
+            assert_eq!(found, expect, "{case:?}");
+        }
+    }
+
     #[test]
     fn a_day_with_too_many_streams_for_a_merge_stays_in_its_windows() {
         let sections = day(2, 1, 1, 25);
         for (group_streams_max, expect) in [(100, true), (99, false)] {
             let policy = MergePolicy { group_streams_max, ..MergePolicy::default() };
-            assert_eq!(should_promote(&Vec::from_iter(&sections), Timestamp(99 * DAY_NS), &policy), expect);
+            assert_eq!(is_promoted(&sections, Timestamp(99 * DAY_NS), &policy), expect);
         }
     }
 
@@ -179,8 +269,13 @@ mod tests {
             let sections = day(windows, megabytes, owners, streams);
             for (days, expect) in [(2, expect), (14, expect), (15, true)] {
                 let now = Timestamp(days * DAY_NS);
-                assert_eq!(should_promote(&Vec::from_iter(&sections), now, &policy), expect, "{case:?} on day {days}");
-                let NewDays { promoted, divided } = plan_days(&sections, [], now, &policy);
+                assert_eq!(is_promoted(&sections, now, &policy), expect, "{case:?} on day {days}");
+                let mut planned = plan_days(&sections, [], now, &policy);
+                assert_eq!(planned.doubtful.len(), usize::from(owners > 1 && !expect), "{case:?}");
+                for (day, shape) in std::mem::take(&mut planned.doubtful) {
+                    planned.decide(day, DayShape { streams, ..shape }, now, &policy);
+                }
+                let NewDays { promoted, divided, .. } = planned;
                 assert_eq!((promoted.len(), divided.len()), (expect.into(), (!expect).into()), "{case:?}");
             }
         }
@@ -191,7 +286,7 @@ mod tests {
         // Sections that overlap in time may have the same streams, as after a backfill.
         for (overlapping, days, expect) in [(1, 2, false), (1, 3, true), (3, 3, false)] {
             let (sections, now) = (day(12, 40, overlapping, 900), Timestamp(days * DAY_NS));
-            assert_eq!(should_promote(&Vec::from_iter(&sections), now, &MergePolicy::default()), expect);
+            assert_eq!(is_promoted(&sections, now, &MergePolicy::default()), expect);
         }
     }
 

@@ -1,9 +1,12 @@
 //! Plans merges of folded sections as a pure function of a root's entries.
 //!
 //! Each fold adds a run to every window for which it has rows. While a window is open, only its small runs are merged,
-//! and only if there are many. Once it is closed, all its runs are merged into one. Finally, a day's windows are merged
-//! into one if that [pays off](super::days). Each row is thus written at most three times, or four if its window has
-//! too many adopted sections for one merge.
+//! and only if there are many. Once it is closed, all its runs are merged into one, and that merge copies the large
+//! sections of the earlier ones. Finally, a day's windows are merged into one if that [pays off](super::days). So one merge
+//! encodes a row for its window, and one more if its day is joined. Sections that are too small to be copied, or a small
+//! share of their window, are encoded again.
+//!
+//! A copied section gets the run and the sources of the merge's other output. So no plan depends on what a merge copies.
 //!
 //! Rows that arrive after that are late. They are deduplicated against the window's run and join it as additional
 //! sections, so that a few lines do not cause an old window to be rewritten.
@@ -33,6 +36,9 @@ const ADOPTED_SECTIONS_MAX: u64 = 64;
 /// An adopted section counts at most this many times its size against the limit of a job. Small ones have small pages.
 const ADOPTED_WEIGHT_MAX: u64 = 8;
 
+/// A run of an open window counts as the result of a merge if it has this many times the lines of the median run.
+const FINISHED_FACTOR: u64 = 3;
+
 /// Reason for a merge, most urgent first. Duplicates and many runs cost queries the most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MergeReason {
@@ -47,6 +53,13 @@ pub enum MergeReason {
     /// Live sections move out of mostly dead objects, so that these can be deleted. Each group is one section, which
     /// keeps its run and level. See [`plan_moves`](crate::plan_moves).
     Move,
+}
+
+impl MergeReason {
+    /// Whether the merge may copy the large sections of earlier merges. The other merges exist to leave fewer sections.
+    pub fn may_copy(self) -> bool {
+        matches!(self, Self::Close | Self::Late)
+    }
 }
 
 /// Sections of one tenant that become one run of one window.
@@ -120,6 +133,10 @@ impl Run<'_> {
         folded.next().is_some_and(|first| folded.any(|section| section.sources != first.sources))
     }
 
+    fn raw_bytes(&self) -> u64 {
+        self.sections.iter().map(|entry| entry.section.raw_bytes).fold(0, u64::saturating_add)
+    }
+
     /// The bytes that the run counts as in a job of at most `bytes_max`.
     fn weight(&self, bytes_max: u64) -> u64 {
         if !self.has_adopted() {
@@ -140,7 +157,7 @@ impl Planner<'_> {
             let key = if promoted { day_of(&entry.section.key) } else { key(entry) };
             windows.entry((key.window_start, key.window_len)).or_default().push(entry);
         }
-        if !promoted && should_promote(&Vec::from_iter(sections.iter().map(|it| &it.section)), self.now, self.policy) {
+        if !promoted && should_promote(sections, self.now, self.policy) {
             groups.push((MergeReason::Promote, group(day_of(&sections[0].section.key), sections, &[])));
             return;
         }
@@ -167,6 +184,7 @@ impl Planner<'_> {
         let end = key.window_start.saturating_add(i64::try_from(key.window_len).unwrap_or(i64::MAX));
         if !self.eager && !self.passed(end, self.policy.close_grace) {
             runs.retain(|run| run.bytes < self.policy.open_run_bytes_max);
+            self.leave_out_finished(&mut runs);
             runs.truncate(fitting(runs.iter().map(|run| run.streams), self.policy.group_streams_max));
             if runs.len() >= self.policy.open_runs_max {
                 groups.push((MergeReason::Open, merged(key, &runs)));
@@ -216,6 +234,21 @@ impl Planner<'_> {
         if small.len() >= self.policy.late_pieces_max {
             groups.push(merged(small));
         }
+    }
+
+    /// Removes the results of earlier merges from the `runs` of an open window, if the close can copy them.
+    ///
+    /// An entry does not say whether a merge or a fold wrote it, so a run is judged by its size among the others. Less than
+    /// half of the runs are removed, which bounds the number that queries open.
+    fn leave_out_finished(&self, runs: &mut Vec<Run<'_>>) {
+        let mut sizes: Vec<u64> = runs.iter().map(Run::raw_bytes).collect();
+        sizes.sort_unstable();
+        let Some(median) = sizes.get(sizes.len() / 2) else { return };
+        runs.retain(|run| {
+            run.raw_bytes() < median.saturating_mul(FINISHED_FACTOR)
+                || run.has_adopted()
+                || !self.policy.is_worth_copying(run.raw_bytes(), run.streams)
+        });
     }
 
     /// Whether a run of a closed window is worth a merge even on its own, because a fold has adopted its sections. Further

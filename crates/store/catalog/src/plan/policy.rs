@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+/// Sections of a day whose windows have copied ones. The merge that joins the day must hold all their indexes.
+const SECTIONS_OF_A_DAY: u64 = 48;
+
 /// Thresholds and limits of merges.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MergePolicy {
@@ -16,13 +19,17 @@ pub struct MergePolicy {
     pub sparse_streams_grace: Duration,
     /// Bytes of lines that a short range can read without being expensive.
     pub short_range_bytes_max: u64,
-    /// A day is merged only if its windows average fewer stored bytes than this. Each level writes every byte once
+    /// A day is merged only if its windows average fewer stored bytes than this. That merge encodes every row once
     /// more, and large windows gain nothing from it.
     pub promote_bytes_max: u64,
     /// Number of small runs at which those of an open window are merged. Queries for recent rows open them all.
     pub open_runs_max: usize,
     /// Stored bytes below which a run is small.
     pub open_run_bytes_max: u64,
+    /// Bytes of lines and metadata from which a merge may copy the section of an earlier merge, instead of encoding it again.
+    pub copy_bytes_min: u64,
+    /// The same for each of its streams, because every copied section repeats the table of streams.
+    pub copy_stream_bytes_min: u64,
     /// Approximate maximum time that late runs wait to be batched, since each late job reads parts of the window's run.
     /// Until then, counting over the window reads rows.
     pub late_age: Duration,
@@ -42,6 +49,15 @@ pub struct MergePolicy {
     pub group_streams_max: u64,
 }
 
+impl MergePolicy {
+    /// Whether merged rows of `raw_bytes`, with this [index weight](skald_segment::SectionEntry::index_weight), are enough
+    /// to stay a section of their own.
+    pub fn is_worth_copying(&self, raw_bytes: u64, index_weight: u64) -> bool {
+        raw_bytes >= self.copy_bytes_min.max(index_weight.saturating_mul(self.copy_stream_bytes_min))
+            && index_weight.saturating_mul(SECTIONS_OF_A_DAY) <= self.group_streams_max
+    }
+}
+
 impl Default for MergePolicy {
     fn default() -> Self {
         Self {
@@ -53,6 +69,8 @@ impl Default for MergePolicy {
             promote_bytes_max: 256 << 20,
             open_runs_max: 8,
             open_run_bytes_max: 4 << 20,
+            copy_bytes_min: 8 << 20,
+            copy_stream_bytes_min: 8 << 10,
             late_age: Duration::from_secs(3600),
             late_pieces_max: 8,
             late_factor: 10,
@@ -60,6 +78,21 @@ impl Default for MergePolicy {
             job_bytes_max: 2 << 30,
             job_sections_max: 4096,
             group_streams_max: u64::MAX,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_sections_with_many_bytes_and_few_streams_are_worth_copying() {
+        let policy = MergePolicy { group_streams_max: 96_000, ..MergePolicy::default() };
+        for (megabytes, streams, expect) in
+            [(7, 1, false), (8, 1024, true), (8, 1025, false), (99, 2000, true), (99, 2001, false)]
+        {
+            assert_eq!(policy.is_worth_copying(megabytes << 20, streams), expect, "{megabytes} MiB, {streams} streams");
         }
     }
 }

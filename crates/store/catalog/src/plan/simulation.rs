@@ -3,12 +3,13 @@
 use std::{
     cell::Cell,
     collections::{BTreeSet, HashSet},
+    sync::Arc,
 };
 
 use skald_model::{CommitVector, Labels, TenantId, Timestamp, Writer};
 use skald_segment::{LabelFilter, Level, SectionEntry, SectionKey};
 
-use super::{MergeJob, MergePolicy, MergeReason, plan_merges};
+use super::{MergeGroup, MergeJob, MergePolicy, MergeReason, plan_merges};
 use crate::{Entry, keys};
 
 const MINUTE: i64 = 60 * 1_000_000_000;
@@ -47,6 +48,9 @@ struct Shard {
     /// Stored bytes ingested, and stored bytes written by compaction.
     ingested: u64,
     written: u64,
+    /// The objects that merges have written, and the stored bytes that they have encoded rather than copied.
+    merged: HashSet<Arc<str>>,
+    encoded: u64,
     puts: u64,
     gets: u64,
 }
@@ -62,6 +66,8 @@ impl Shard {
             random: Cell::new(1),
             ingested: 0,
             written: 0,
+            merged: HashSet::new(),
+            encoded: 0,
             puts: 0,
             gets: 0,
         }
@@ -78,7 +84,7 @@ impl Shard {
         (-(1.0 - self.random()).ln() * mean as f64) as i64
     }
 
-    fn object(&mut self) -> std::sync::Arc<str> {
+    fn object(&mut self) -> Arc<str> {
         self.names += 1;
         keys::segment_key(0, Timestamp(self.now), self.names.into()).into()
     }
@@ -166,21 +172,37 @@ impl Shard {
             self.entries.retain(|entry| entry.section.key.window_start.0 < oldest || !replaced.contains(&entry.object));
             for group in job.groups {
                 self.names += 1;
-                let bytes = group.inputs.iter().map(|entry| entry.section.stored_bytes).sum();
-                let tmin = group.inputs.iter().map(|entry| entry.section.tmin.0).min().unwrap();
-                let tmax = group.inputs.iter().map(|entry| entry.section.tmax.0).max().unwrap();
                 let (level, run_id) = match group.existing.first() {
                     Some(existing) => (Level::LATE, existing.section.run_id),
                     None => (Level::FOLDED, self.names.into()),
                 };
-                assert!(group.key.contains(tmin) && group.key.contains(tmax), "no row leaves its window");
                 // Late jobs read timestamps of the run that they join.
                 self.gets += 2 * group.existing.len() as u64 * self.count(&group.key.tenant).min(8);
-                self.write(&group.key, level, run_id, bytes, (tmin, tmax));
+                let (copied, encoded): (Vec<&Entry>, Vec<&Entry>) =
+                    group.inputs.iter().partition(|input| job.reason.may_copy() && self.is_copied(input, &group));
+                self.encoded += stored_bytes(encoded.iter().copied()) * self.count(&group.key.tenant);
+                let first_new = self.entries.len();
+                for inputs in copied.chunks(1).chain([&encoded[..]]).filter(|inputs| !inputs.is_empty()) {
+                    let tmin = inputs.iter().map(|entry| entry.section.tmin.0).min().unwrap();
+                    let tmax = inputs.iter().map(|entry| entry.section.tmax.0).max().unwrap();
+                    assert!(group.key.contains(tmin) && group.key.contains(tmax), "no row leaves its window");
+                    self.write(&group.key, level, run_id, stored_bytes(inputs.iter().copied()), (tmin, tmax));
+                }
+                self.merged.extend(self.entries[first_new..].iter().map(|entry| entry.object.clone()));
             }
             self.gets += read.div_ceil(AHEAD_BYTES) + replaced.len() as u64;
             self.puts += (self.written - before).div_ceil(PACK_BYTES) + 1;
         }
+    }
+
+    /// Whether a merge copies `input`. All sections of the model have the same streams, and no duplicates.
+    fn is_copied(&self, input: &Entry, group: &MergeGroup) -> bool {
+        let section = &input.section;
+        self.merged.contains(&input.object)
+            && section.key == group.key
+            && self.policy.is_worth_copying(section.raw_bytes, section.streams)
+            && section.stored_bytes >= stored_bytes(&group.inputs) / 8
+            && group.existing.iter().all(|other| section.is_disjoint_from(&other.section))
     }
 
     /// Simulates `days` with a fold every `minutes` and merges in between. Returns the write amplification.
@@ -205,6 +227,10 @@ impl Shard {
             self.run(jobs);
         }
     }
+}
+
+fn stored_bytes<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> u64 {
+    entries.into_iter().map(|entry| entry.section.stored_bytes).sum()
 }
 
 /// A thousand tenants with 1 TB a day in total, grouped by size. The n-th has 1 / n^1.8 of the first one's volume.
@@ -244,6 +270,65 @@ fn a_terabyte_a_day_for_weeks() {
     shard.now += 2 * DAY;
     shard.settle(false);
     assert!(plan_merges(&shard.entries, Timestamp(shard.now + 9 * DAY), false, &shard.policy).is_empty());
+}
+
+#[test]
+fn one_merge_encodes_the_rows_of_a_window() {
+    for megabytes_a_day in [700.0, 2000.0, 5000.0, 20_000.0] {
+        let mut shard = Shard::new(&[Tenants { count: 1, megabytes_a_day }]);
+        shard.policy.promote_bytes_max = 0;
+        let written = shard.days(2, 5);
+        let encoded = shard.encoded as f64 / shard.ingested as f64;
+        assert!((0.9..1.2).contains(&encoded), "{megabytes_a_day} MB a day are encoded {encoded:.2} times");
+        assert!(written < 3.1, "a fold, an open merge and the close write them, but here {written:.2} times");
+    }
+}
+
+#[test]
+fn an_open_window_keeps_only_the_results_of_its_merges_apart() {
+    // kilobytes of each run, and of each of its streams | the runs that are merged
+    let cases: [(&[&[u64]], u64, Option<usize>); 6] = [
+        (&[&[400; 7], &[3200]], 100, None),
+        (&[&[400; 8], &[3200; 2]], 100, Some(8)),
+        (&[&[100; 7], &[800]], 100, Some(8)),
+        (&[&[400; 7], &[3200]], 1, Some(8)),
+        (&[&[2000; 8]], 100, Some(8)),
+        (&[&[400; 4], &[3200; 4]], 100, Some(8)),
+    ];
+    for case @ (runs, stream_kilobytes, expect) in cases {
+        let mut shard = Shard::new(&[Tenants { count: 1, megabytes_a_day: 1.0 }]);
+        let start = shard.now;
+        let tenant = TenantId::new("0").unwrap();
+        let key = SectionKey { shard: 0, tenant, window_start: Timestamp(start), window_len: WINDOW as u64 };
+        for (run, kilobytes) in (0..).zip(runs.concat()) {
+            shard.write(&key, Level::FOLDED, run, kilobytes << 10, (start, start + 1));
+            shard.entries.last_mut().unwrap().section.streams = kilobytes / stream_kilobytes;
+        }
+        assert_eq!(shard.plan(false).first().map(|job| job.groups[0].inputs.len()), expect, "{case:?}");
+    }
+}
+
+#[test]
+fn plans_end_with_late_rows_and_beside_a_compactor_that_never_copies() {
+    for seed in 0..24 {
+        let megabytes_a_day = 50.0 * 1.5f64.powi(seed);
+        let mut shard = Shard::new(&[Tenants { count: 1, megabytes_a_day }]);
+        shard.random.set(seed as u64);
+        for _ in 0..200 {
+            let minutes = 1 + (shard.random() * 15.0) as i64;
+            shard.now += minutes * MINUTE;
+            shard.fold(minutes);
+            // Compactors of 1.3 plan and merge as if no section were large enough.
+            let policies = [MergePolicy::default(), MergePolicy { copy_bytes_min: u64::MAX, ..MergePolicy::default() }];
+            let is_forced = shard.random() < 0.05;
+            for _ in 0..2 {
+                shard.policy = policies[usize::from(shard.random() < 0.3)].clone();
+                shard.settle(is_forced);
+            }
+        }
+        let written = shard.written as f64 / shard.ingested as f64;
+        assert!(written < 6.0, "seed {seed}: every byte is written {written:.2} times");
+    }
 }
 
 #[test]
