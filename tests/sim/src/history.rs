@@ -68,6 +68,8 @@ pub struct Summary {
     pub deleted: u64,
     /// Parts that a compactor merged for another.
     pub parts: u64,
+    /// Sections that merges have copied.
+    pub copied: usize,
     /// Requests to the bucket.
     pub requests: u64,
 }
@@ -217,6 +219,7 @@ fn verdict(world: &World) -> (Summary, Violations) {
         collected: root.collected.iter().map(|(_, seq)| seq).sum(),
         deleted: root.deletes.iter().map(|request| request.rows).sum(),
         parts: world.services.peers.parts.load(Relaxed),
+        copied: watch.copied,
         requests: world.metered.stats().requests(),
     };
     (summary, violations)

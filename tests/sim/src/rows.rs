@@ -101,7 +101,9 @@ pub(crate) fn flushed_object(rows: &[Row], position: LogPosition, flush_id: u128
         groups.entry(key).or_default().push(*row);
     }
     let sources: CommitVector = [(position.writer.clone(), position.seq)].into_iter().collect();
-    let mut object = ObjectWriter::new(Vec::new(), WriterOptions::default()).expect("memory takes all bytes");
+    // A fold may adopt the sections of every other flush.
+    let options = if position.seq.is_multiple_of(2) { WriterOptions::complete(true) } else { WriterOptions::default() };
+    let mut object = ObjectWriter::new(Vec::new(), options).expect("memory takes all bytes");
     for (key, rows) in groups {
         object.begin_section(key, Level::FLUSHED, flush_id, sources.clone()).expect("memory takes all bytes");
         for batch in sort_rows(vec![columns(&rows)]) {

@@ -141,6 +141,8 @@ impl World {
                 late_age: Duration::from_secs(3),
                 late_pieces_max: 3,
                 late_factor: 2,
+                copy_bytes_min: 0,
+                copy_stream_bytes_min: 0,
                 ..MergePolicy::default()
             },
             retention_enabled: true,

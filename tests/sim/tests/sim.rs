@@ -55,6 +55,7 @@ fn the_protocol_keeps_its_invariants() {
         total.collected += summary.collected;
         total.deleted += summary.deleted;
         total.parts += summary.parts;
+        total.copied += summary.copied;
         total.requests += summary.requests;
         failures.extend(violations.iter().map(|(invariant, detail)| format!("seed {seed}: {invariant}: {detail}")));
     }
@@ -64,7 +65,8 @@ fn the_protocol_keeps_its_invariants() {
         let Summary { reads, generations, pages, fenced, marked_sealed, collected, deleted, parts, .. } = total;
         let events =
             [reads as u64, generations, pages as u64, fenced as u64, marked_sealed as u64, collected, deleted, parts];
-        assert!(events.iter().all(|&count| count > 0) && total.retired > 0, "histories without events: {total:?}");
+        let has_all = events.iter().all(|&count| count > 0) && total.retired > 0 && total.copied > 0;
+        assert!(has_all, "histories without events: {total:?}");
     }
 }
 

@@ -68,6 +68,22 @@ pub(super) fn check(next: &Content, base: &Content, objects: &mut Objects, now_m
     }
 }
 
+/// Counts the sections that a merge has copied for `next`. They have the bytes of a section of another run in `base`, and
+/// stay apart from another section of their class.
+pub(super) fn copied(next: &Content, base: &Content, objects: &Objects) -> usize {
+    let data = |entry: &Entry| {
+        let range = &entry.section.data;
+        objects.get(&entry.object).map(|body| body.slice(range.start as usize..range.end as usize))
+    };
+    let new: Vec<&Entry> = next.entries().filter(|entry| !base.contains(&entry.key())).collect();
+    let is_copy = |entry: &Entry| {
+        let run_id = entry.section.run_id;
+        let of_class = new.iter().filter(|other| other.section.run_id == run_id && other.keep == entry.keep);
+        of_class.count() > 1 && base.entries().any(|old| old.section.run_id != run_id && data(old) == data(entry))
+    };
+    new.iter().filter(|entry| is_copy(entry)).count()
+}
+
 /// Checks the rows that are in `base` but not in `next`. Each must have expired or been deleted, and the delete
 /// requests must count the deleted ones.
 fn check_dropped(

@@ -20,6 +20,8 @@ pub(crate) struct Watch {
     fence: Fence,
     /// LISTs of the ledger of delete requests. They follow changes of the requests, which are no steady state.
     pub(crate) ledger_lists: u64,
+    /// Sections that merges have copied.
+    pub(crate) copied: usize,
     pub(crate) violations: Violations,
 }
 
@@ -128,6 +130,7 @@ impl Watch {
         let Some(content) = self.content(root, &base) else { return };
         self.live.rooted(&content, &self.objects, &mut self.violations);
         swap::check(&content, &base, &mut self.objects, now_ms, &mut self.violations);
+        self.copied += swap::copied(&content, &base, &self.objects);
         self.roots.push(Arc::new(content), now_ms);
     }
 

@@ -171,7 +171,8 @@ impl Scenario {
     }
 
     pub(crate) fn merge_policy(&self) -> MergePolicy {
-        let usual = MergePolicy::default();
+        // Merges copy sections of a few rows.
+        let usual = MergePolicy { copy_bytes_min: 0, copy_stream_bytes_min: 0, ..MergePolicy::default() };
         if self.has_many_sections { MergePolicy { open_runs_max: UNMERGED_RUNS, ..usual } } else { usual }
     }
 }

@@ -164,6 +164,7 @@ fn day_of(load: &Load, window: &[Entry]) -> (Vec<Entry>, u64) {
 
 fn joined(mut sum: SectionEntry, section: SectionEntry) -> SectionEntry {
     sum.stored_bytes += section.stored_bytes;
+    sum.raw_bytes += section.raw_bytes;
     sum.tmin = sum.tmin.min(section.tmin);
     sum.tmax = sum.tmax.max(section.tmax);
     sum.sources.merge(&section.sources);
