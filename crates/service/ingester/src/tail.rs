@@ -14,10 +14,12 @@ use crate::{
     read::{EncodedParts, on_worker, select_rows},
 };
 
-/// Maximum number of queued batches that are combined into one part.
-const BATCHES_PER_PART: usize = 64;
-/// Size at which a part is full.
-const PART_BYTES: usize = 256 << 10;
+/// Maximum number of queued batches that one job filters.
+const BATCHES_PER_JOB: usize = 64;
+/// Size at which a job takes no further batch.
+const JOB_BYTES: usize = 256 << 10;
+/// Bytes of lines in one part. For each tail and ingester, a querier keeps a buffer as large as the largest part.
+const PART_BYTES: usize = 32 << 10;
 /// Size up to which a part is sent even while memory is short. Reading its rows with a query would take more.
 const SMALL_PART_BYTES: usize = 16 << 10;
 /// Limit on the total [`Matcher::weight`] that a tail adds to each pushed stream of its tenant.
@@ -73,7 +75,7 @@ struct Tail {
 }
 
 impl Tail {
-    /// Turns the next queued batches into parts: usually one, or none if no row passes the filter.
+    /// Turns the next queued batches into parts, or into none if no row passes the filter.
     async fn next_parts(mut self) -> Result<Option<(Vec<pb::TailPart>, Self)>, RpcError> {
         self.subscription.outgoing.force_hold(0);
         let Some((batches, through)) = self.dequeue().await else { return Ok(None) };
@@ -116,7 +118,7 @@ impl Tail {
             through = queued.stored;
             bytes += queued.batch.bytes().len();
             batches.push(queued.batch);
-            if batches.len() == BATCHES_PER_PART || bytes >= PART_BYTES {
+            if batches.len() == BATCHES_PER_JOB || bytes >= JOB_BYTES {
                 break;
             }
         }
@@ -135,7 +137,7 @@ fn parts(
     let matching = batches.iter().filter(|batch| demoted::may_match(&filter.matchers, batch.labels()));
     let rows: Rows = matching.map(StreamBatch::rows).collect();
     let rows = select_rows(rows, &filter.matchers, Some(&mut filter.pipeline), &mut Vec::new())?;
-    let packed = EncodedParts::new(rows).map(|rows| pack_rows(rows, may_compress));
+    let packed = EncodedParts::of_size(rows, PART_BYTES).map(|rows| pack_rows(rows, may_compress));
     let mut parts: Vec<_> =
         packed.map(|(rows, plain_bytes)| pb::TailPart { rows, plain_bytes, ..pb::TailPart::default() }).collect();
     if lost.rows > 0 {

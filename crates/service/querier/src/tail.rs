@@ -7,10 +7,11 @@
 //!
 //! - `request`, `memory`, `deadline`, `connection`: parameters, limits, pings and the ways in which a tail ends.
 //! - `session`: the main loop. `replay` reads its first lines.
-//! - `link`, `feed`, `coverage`: the ingesters' streams, and the gaps in them.
+//! - `link`, `backlog`, `feed`, `coverage`: the ingesters' streams, and the gaps in them.
 //! - `missed`, `pieces`, `span`: reading a gap from storage. Rows that may be `hidden` take that way too.
 //! - `output`, `seen`, `lines`, `message`, `cursor`: from rows to messages.
 
+mod backlog;
 mod connection;
 mod coverage;
 mod cursor;

@@ -32,12 +32,18 @@ pub(crate) struct EncodedParts {
     rows: Rows,
     /// Index of the next row to encode.
     start: usize,
+    part_bytes: usize,
 }
 
 impl EncodedParts {
     /// Creates an iterator over the parts of `rows`.
     pub(crate) fn new(rows: Rows) -> Self {
-        Self { rows, start: 0 }
+        Self::of_size(rows, PART_BYTES)
+    }
+
+    /// Like [`Self::new`], for parts with up to `part_bytes` of lines.
+    pub(crate) fn of_size(rows: Rows, part_bytes: usize) -> Self {
+        Self { rows, start: 0, part_bytes }
     }
 }
 
@@ -45,11 +51,11 @@ impl Iterator for EncodedParts {
     type Item = Bytes;
 
     fn next(&mut self) -> Option<Bytes> {
-        let Self { rows, start } = self;
+        let Self { rows, start, part_bytes } = self;
         if *start == rows.len() {
             return None;
         }
-        let end_max = rows.lines.start(*start).saturating_add(PART_BYTES);
+        let end_max = rows.lines.start(*start).saturating_add(*part_bytes);
         let fitting = rows.lines.ends()[*start..].partition_point(|&end| end as usize <= end_max);
         let end = *start + rows.metadata.encodable(*start..*start + fitting.clamp(1, PART_ROWS));
         let part = *start..end;

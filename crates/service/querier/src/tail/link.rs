@@ -3,39 +3,32 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::StreamExt;
-use skald_memory::{Memory, Share};
+use skald_memory::Memory;
 use skald_model::Rows;
 use skald_server::query_text;
 use skald_wire::{RpcError, api::IngesterApi, pb};
-use tokio::{sync::mpsc, time::timeout};
+use tokio::{
+    sync::mpsc,
+    time::{Instant, timeout},
+};
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::span::RowSpan;
+use super::{
+    backlog::{Backlog, TailRows},
+    span::RowSpan,
+};
 
 /// Timeout for opening the stream. A tail's start waits this long for a hanging ingester that its quorum needs.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Number of queued events. Under backpressure the ingester drops rows, and the tail reads them from storage.
+/// Number of queued events. Further rows wait in the [`Backlog`].
 const EVENTS_MAX: usize = 1;
-
-/// Size up to which a part is kept even while memory is short. Reading its rows from storage would take more.
-const SMALL_PART_BYTES: usize = 16 << 10;
 
 /// News from a connection. The last event is always `Ended`.
 pub(super) enum Event {
     Connected,
     Part(Box<TailRows>),
     Ended,
-}
-
-/// A decoded message from an ingester.
-pub(super) struct TailRows {
-    pub(super) rows: Rows,
-    /// Rows that the ingester has dropped from its queue, or for which the querier has no memory.
-    pub(super) dropped: Option<RowSpan>,
-    /// Rows stored before this time are in this part or an earlier one, or reported as dropped.
-    pub(super) through_ns: Option<i64>,
-    _memory: Share,
 }
 
 /// Connects in the background. Dropping the result disconnects.
@@ -70,26 +63,42 @@ async fn forward(
     let opening = timeout(CONNECT_TIMEOUT, api.tail(request)).await;
     let mut parts = opening.map_err(|_| RpcError::Deadline(format!("no answer within {CONNECT_TIMEOUT:?}")))??;
     events.send(Event::Connected).await.or(Err(RpcError::Cancelled))?;
-    while let Some(part) = parts.next().await {
-        let part = decode(part?, memory, opened_ns)?;
+    let mut backlog = Backlog::new(memory);
+    // A stream that is not read fills its receive window, which no budget counts. Both branches are cancel safe.
+    let outcome = loop {
+        tokio::select! {
+            biased;
+            permit = events.reserve(), if !backlog.is_empty() => {
+                let permit = permit.or(Err(RpcError::Cancelled))?;
+                if let Some(part) = backlog.pop() {
+                    permit.send(Event::Part(Box::new(part)));
+                }
+            }
+            part = parts.next() => match part.map(|part| decode(part?, opened_ns)) {
+                Some(Ok(part)) => backlog.push(part, Instant::now()),
+                Some(Err(error)) => break Err(error),
+                None => break Ok(()),
+            },
+        }
+    };
+    drop(parts);
+    while let Some(part) = backlog.pop() {
         events.send(Event::Part(Box::new(part))).await.or(Err(RpcError::Cancelled))?;
     }
-    Ok(())
+    outcome
 }
 
-fn decode(part: pb::TailPart, memory: &Memory, opened_ns: i64) -> Result<TailRows, RpcError> {
-    let mut rows = match part.rows.is_empty() {
+fn decode(part: pb::TailPart, opened_ns: i64) -> Result<TailRows, RpcError> {
+    let rows = match part.rows.is_empty() {
         true => Rows::default(),
         false => Rows::decode(&part.rows).map_err(|error| RpcError::Internal(error.to_string()))?,
     };
-    let mut dropped = part.dropped_span.map(|pb::RowSpan { first_arrival, last_arrival, oldest_ns, newest_ns }| {
-        RowSpan { first_arrival, last_arrival, oldest_ns, newest_ns }
+    let dropped = part.dropped_span.map(|pb::RowSpan { first_arrival, last_arrival, oldest_ns, newest_ns }| RowSpan {
+        first_arrival,
+        last_arrival,
+        oldest_ns,
+        newest_ns,
     });
     let through_ns = (part.progress_ns > 0).then(|| opened_ns.saturating_add_unsigned(part.progress_ns));
-    let share = memory.share(skald_memory::Part::Tails);
-    if part.rows.len() > SMALL_PART_BYTES && !share.hold_if_free(rows.heap_bytes() as u64) {
-        dropped = dropped.into_iter().chain(RowSpan::of_rows(&rows)).reduce(RowSpan::union);
-        rows = Rows::default();
-    }
-    Ok(TailRows { rows, dropped, through_ns, _memory: share })
+    Ok(TailRows { rows, dropped, through_ns })
 }

@@ -86,7 +86,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Runs until it fails or has lost its quorum. While it waits for the client, it reads nothing from the ingesters.
+    /// Runs until it fails or has lost its quorum. While it waits for the client, the links keep or drop new rows.
     pub(super) async fn run(mut self) -> Result<(), Failure> {
         self.begin().await?;
         let mut releases = interval(RELEASE_PERIOD);

@@ -90,6 +90,22 @@ async fn a_burst_that_ingesters_drop_arrives_whole_and_in_order() {
 }
 
 #[tokio::test]
+async fn a_tail_whose_client_stalls_keeps_reading_its_ingesters_and_loses_nothing() {
+    let world = World::new(&[]).await;
+    let mut client = Client::open(&world, "cursor=new").await;
+    client.read(0).await;
+    // More than the socket, the session and the backlog hold, so the ingester would otherwise wait for ever.
+    let rows = numbered(NOW, 300, 100_000);
+    world.store(0, &rows);
+    for row in &rows {
+        world.send_live(0, row).await;
+    }
+    client.read_exactly(&world, 300).await;
+    assert_eq!(client.lines, numbers(0..300));
+    assert!(world.executor.metrics.tail_catch_ups.get() > 0);
+}
+
+#[tokio::test]
 async fn a_deleted_line_that_is_pushed_again_stays_hidden() {
     let world = World::new(&[]).await;
     let mut client = Client::open(&world, "cursor=new").await;
