@@ -15,6 +15,8 @@ pub enum ErrorCode {
     QueryLimit,
     /// A query has exceeded `query_timeout`.
     Timeout,
+    /// A query has not begun within half of `query_timeout`, because the queriers are busy.
+    Overloaded,
     /// A querier or its scheduler is too old for a kind of task.
     UnknownTask,
     /// The server has users, and the request has no credentials.
@@ -36,13 +38,14 @@ impl ErrorCode {
     pub const HEADER: &str = "x-skald-error-code";
 
     /// All codes.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::SeriesLimit,
         Self::MemoryLimit,
         Self::LengthLimit,
         Self::EntriesLimit,
         Self::QueryLimit,
         Self::Timeout,
+        Self::Overloaded,
         Self::UnknownTask,
         Self::LoginRequired,
         Self::TenantRequired,
@@ -61,6 +64,7 @@ impl ErrorCode {
             Self::EntriesLimit => "entries_limit",
             Self::QueryLimit => "query_limit",
             Self::Timeout => "timeout",
+            Self::Overloaded => "overloaded",
             Self::UnknownTask => "unknown_task",
             Self::LoginRequired => "login_required",
             Self::TenantRequired => "tenant_required",

@@ -78,6 +78,11 @@ impl<K: Ord + Clone, T, const N: usize> FairQueue<K, T, N> {
         Some((number, &self.items[&number].1))
     }
 
+    /// Returns an item if it is queued.
+    pub fn get(&self, number: u64) -> Option<&T> {
+        self.items.get(&number).map(|(_, item)| item)
+    }
+
     /// Removes an item if it is queued. Its owners go behind those with the same lead.
     pub fn remove(&mut self, number: u64) -> Option<T> {
         let (path, item) = self.items.remove(&number)?;

@@ -64,7 +64,7 @@ impl QueryError {
 
     /// Returns whether the query did not fit into its own memory limit, or beside other queries.
     pub(crate) fn is_out_of_memory(&self) -> bool {
-        self.is_memory_limit() || self.status == 429
+        self.is_memory_limit() || (self.status == 429 && self.code != ErrorCode::Overloaded)
     }
 
     /// Returns whether the request was found wrong or too costly.

@@ -1,7 +1,7 @@
 //! One request: its [`params`], its [`caller`], and the tenants and streams of its [`scope`].
 //!
 //! [`check`] applies the limits before the query runs, and [`inspect`] finds the streams and times that it reads. The
-//! [`context`] then goes with every task, and collects the [`omissions`].
+//! [`context`] then goes with every task, has the [`ticket`], and collects the [`omissions`].
 
 mod caller;
 pub(crate) mod check;
@@ -12,6 +12,7 @@ mod omissions;
 mod params;
 mod scope;
 mod tenant_label;
+mod ticket;
 
 pub(crate) use caller::Caller;
 pub(crate) use context::{Purpose, ReadStateSink, RequestContext};
@@ -23,3 +24,4 @@ pub(crate) use params::{
 };
 pub(crate) use scope::{Rewritten, Scope, TenantScope};
 pub(crate) use tenant_label::{ORIGINAL, TENANT, TenantLabel};
+pub(crate) use ticket::Ticket;

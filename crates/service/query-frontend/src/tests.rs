@@ -1,5 +1,6 @@
 //! Tests of the frontend through its router, with a fake scheduler.
 
+mod admission;
 mod callers;
 mod endpoints;
 mod error_codes;

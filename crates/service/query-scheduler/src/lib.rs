@@ -7,6 +7,7 @@
 //!
 //! - `queue`: the fair queue (pure).
 //! - `capacity`: the tasks that one querier admits. `query`: what the tasks of a query share (both pure).
+//! - `places`: the queries that may begin (pure).
 //! - `choice`: the queriers that may run a task (pure).
 //! - `state`: queued and running tasks, and connected queriers. It never waits.
 //! - `queriers`: the background work that finds failed queriers.
@@ -30,6 +31,7 @@ mod capacity;
 mod choice;
 mod inflight;
 mod metrics;
+mod places;
 mod queriers;
 mod query;
 mod queue;

@@ -38,7 +38,7 @@ impl Metrics {
         Self {
             ejected,
             queue_length: registry.metric("queue_length", "Tasks waiting"),
-            discarded: registry.metric("discarded_requests", "Tasks refused because a tenant's queue was full"),
+            discarded: registry.metric("discarded_requests", "Queries refused because they had not begun after half their timeout, and tasks refused by a full queue"),
             preempted: registry.metric("displaced_tasks", "Long tasks queued again to make room for a new query"),
             inflight: registry.metric(
                 "inflight_requests",

@@ -32,6 +32,11 @@ impl Owner {
         Self { class, tenant: request.tenant.as_str().into(), actors: std::array::from_fn(actor) }
     }
 
+    /// The tenant and the login.
+    pub(crate) fn user(&self) -> (&str, &str) {
+        (&self.tenant, &self.actors[0])
+    }
+
     fn path(&self) -> [Level; 6] {
         let [user, first, second, third] = self.actors.clone().map(Level::Actor);
         [Level::Class(self.class), Level::Tenant(self.class, self.tenant.clone()), user, first, second, third]
@@ -91,6 +96,11 @@ impl<T> TaskQueue<T> {
     /// Records that a task has held a CPU slot for this `time`.
     pub(crate) fn charge(&mut self, owner: &Owner, time: Duration) {
         self.tasks.charge(&owner.path(), time.as_micros() as u64);
+    }
+
+    /// Returns the task with this number, if it is queued.
+    pub(crate) fn get(&self, number: u64) -> Option<&T> {
+        self.tasks.get(number)
     }
 
     /// Removes the task with this number, if it is queued.

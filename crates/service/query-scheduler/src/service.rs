@@ -15,16 +15,20 @@ use skald_wire::{
 };
 use tokio::{
     sync::{Notify, mpsc, oneshot},
-    time::Instant,
+    time::{Instant, sleep},
 };
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     metrics::Metrics,
+    places::KEPT_FOR,
     queriers::{Queriers, watch_tasks},
-    state::{MESSAGES_MAX, State},
+    state::{MESSAGES_MAX, State, is_too_large},
 };
+
+/// Interval between attempts to refuse a query, while no querier works.
+const REFUSAL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Settings and dependencies of a scheduler.
 pub struct QuerySchedulerParts<'a> {
@@ -71,6 +75,29 @@ impl QueryScheduler {
         self.state.lock().abandon();
         self.stopped.cancel();
     }
+
+    /// Refuses a task if its query has not begun after `wait_ms`.
+    async fn refuse_after(&self, number: u64, wait_ms: Option<u64>) {
+        let Some(mut wait) = wait_ms.map(Duration::from_millis) else { return };
+        while self.state.lock().waits_to_begin(number) {
+            sleep(wait).await;
+            self.state.lock().refuse_if_waiting(number, Instant::now());
+            wait = REFUSAL_INTERVAL;
+        }
+    }
+}
+
+/// Records that a querier has finished a task.
+fn finish(state: &Arc<Mutex<State>>, worker: u64, done: pb::TaskDone, now: Instant) {
+    if is_too_large(&done) {
+        // If the parts do not come, nothing else may happen that would pass the query's place on.
+        let state = state.clone();
+        tokio::spawn(async move {
+            sleep(KEPT_FOR).await;
+            state.lock().dispatch(Instant::now());
+        });
+    }
+    state.lock().done(worker, done, now);
 }
 
 /// Guard that removes a task when its caller stops waiting for any reason.
@@ -83,7 +110,7 @@ struct CancelGuard {
 
 impl Drop for CancelGuard {
     fn drop(&mut self) {
-        self.state.lock().cancel(&self.tenant, self.number);
+        self.state.lock().cancel(&self.tenant, self.number, Instant::now());
         self.task_ended.notify_waiters();
     }
 }
@@ -91,12 +118,18 @@ impl Drop for CancelGuard {
 #[async_trait]
 impl SchedulerApi for QueryScheduler {
     async fn execute(&self, request: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError> {
-        let (response, outcome) = oneshot::channel();
+        let (response, mut outcome) = oneshot::channel();
         let (tenant, timeout_ms) = (request.tenant.clone(), request.timeout_ms);
+        let refuse_after_ms = request.ticket.as_ref().and_then(|ticket| ticket.refuse_after_ms);
         let number = self.state.lock().add(request, response, Instant::now())?;
         let _guard = CancelGuard { state: self.state.clone(), task_ended: self.task_ended.clone(), tenant, number };
         let outcome = async {
-            outcome.await.unwrap_or_else(|_| Err(RpcError::Unavailable("the query scheduler is stopping".into())))
+            let response = tokio::select! {
+                biased;
+                response = &mut outcome => response,
+                () = self.refuse_after(number, refuse_after_ms) => outcome.await,
+            };
+            response.unwrap_or_else(|_| Err(RpcError::Unavailable("the query scheduler is stopping".into())))
         };
         if timeout_ms == 0 {
             return outcome.await;
@@ -127,7 +160,7 @@ impl SchedulerApi for QueryScheduler {
                 let now = Instant::now();
                 match message.message {
                     Some(pb::worker_message::Message::Ready(ready)) => state.lock().ready(worker, ready, now),
-                    Some(pb::worker_message::Message::Done(done)) => state.lock().done(worker, done, now),
+                    Some(pb::worker_message::Message::Done(done)) => finish(&state, worker, done, now),
                     Some(pb::worker_message::Message::States(states)) => state.lock().update(worker, &states, now),
                     None => {}
                 }
@@ -383,6 +416,28 @@ mod tests {
         let scheduler = scheduler();
         let hurried = pb::ExecuteRequest { timeout_ms: 1, ..request("a") };
         assert!(matches!(scheduler.execute(hurried).await, Err(RpcError::Deadline(_))));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_query_that_cannot_begin_is_refused_in_time_once_there_is_a_querier() {
+        let scheduler = scheduler();
+        let call = |id| {
+            let ticket = Some(pb::QueryTicket { id, has_begun: false, refuse_after_ms: Some(30_000) });
+            let scheduler = scheduler.clone();
+            tokio::spawn(async move { scheduler.execute(pb::ExecuteRequest { ticket, ..request("same") }).await })
+        };
+        let status = |outcome: pb::TaskOutcome| match outcome.outcome {
+            Some(pb::task_outcome::Outcome::Error(error)) => error.status,
+            _ => 200,
+        };
+        let (first, second) = (call(1), call(2));
+        sleep(Duration::from_secs(40)).await;
+        assert!(!first.is_finished() && !second.is_finished());
+        let mut querier = Querier::connect(&*scheduler, 1).await;
+        let (id, _) = querier.task().await;
+        assert_eq!(status(second.await.unwrap().unwrap()), 429);
+        querier.finish(id).await;
+        assert!(first.await.unwrap().unwrap().has_begun);
     }
 
     #[tokio::test]

@@ -6,6 +6,7 @@
 
 mod dispatch;
 mod probes;
+mod refusal;
 #[cfg(test)]
 mod tests;
 
@@ -16,7 +17,6 @@ use std::{
 };
 
 use skald_outliers::{Outliers, probe};
-use skald_pace::Caller;
 use skald_wire::{RpcError, pb};
 use tokio::{
     sync::{Notify, mpsc, oneshot},
@@ -26,7 +26,8 @@ use tokio::{
 use crate::{
     capacity::{Capacity, SLOTS_MAX},
     metrics::{Metrics, user},
-    query::{Queries, Query, RunningGuard},
+    places::Queries,
+    query::{RunningGuard, TaskGuard},
     queue::{Owner, TaskQueue},
 };
 
@@ -39,12 +40,17 @@ pub(crate) const MESSAGES_MAX: usize = 8 * SLOTS_MAX as usize + 1;
 
 pub(crate) type Response = Result<pb::TaskOutcome, RpcError>;
 
+/// Returns whether the querier has left a task to its frontend to divide.
+pub(crate) fn is_too_large(done: &pb::TaskDone) -> bool {
+    matches!(done.outcome, Some(pb::TaskOutcome { outcome: Some(pb::task_outcome::Outcome::Shards(_)), .. }))
+}
+
 /// A queued or running task.
 #[derive(Debug)]
 struct Task {
     request: pb::ExecuteRequest,
     owner: Owner,
-    query: Arc<Query>,
+    query: TaskGuard,
     response: oneshot::Sender<Response>,
     queued_at: Instant,
     deadline: Option<Instant>,
@@ -57,7 +63,7 @@ struct Running {
     worker: u64,
     since: Instant,
     task: Task,
-    _counted: RunningGuard,
+    counted: RunningGuard,
 }
 
 struct Worker {
@@ -127,19 +133,25 @@ impl State {
         let deadline = (request.timeout_ms > 0).then(|| now + Duration::from_millis(request.timeout_ms));
         self.last_number += 1;
         let number = self.last_number;
-        let query = self.queries.of(Caller::new(owner.class, &owner.tenant, &request.request_id));
+        let query = self.queries.add_task(&request, &owner);
+        // A search of the queue for each task of a crowd would take quadratic time.
+        let waits_behind_another = !query.has_begun() && query.queued() > 1;
         self.enqueue(number, Task { request, owner, query, response, queued_at: now, deadline, lost: 0 });
-        self.dispatch(now);
+        if !waits_behind_another {
+            self.dispatch(now);
+        }
         Ok(number)
     }
 
     /// Cancels a task whose caller has stopped waiting.
-    pub(crate) fn cancel(&mut self, tenant: &str, number: u64) {
-        if self.queue.remove(number).is_none()
-            && self.retries.remove(&number).is_none()
-            && let Some(running) = self.running.remove(&number)
-        {
+    pub(crate) fn cancel(&mut self, tenant: &str, number: u64, now: Instant) {
+        if let Some(running) = self.running.remove(&number) {
             self.send_cancel(running.worker, number);
+        }
+        let frees_place =
+            self.take_queued(number).is_some_and(|task| task.query.has_begun() && task.query.queued() == 1);
+        if frees_place {
+            self.dispatch(now);
         }
         self.update_gauges(tenant);
     }
@@ -174,8 +186,13 @@ impl State {
 
     /// Records which tasks of a querier wait, and which are long.
     pub(crate) fn update(&mut self, worker: u64, states: &pb::TaskStates, now: Instant) {
-        if let Some(worker) = self.workers.get_mut(&worker) {
-            worker.capacity.update(states, now, |owner, time| self.queue.charge(owner, time));
+        if let Some(entry) = self.workers.get_mut(&worker) {
+            entry.capacity.update(states, now, |owner, time| self.queue.charge(owner, time));
+            for number in entry.capacity.tasks() {
+                if let Some(running) = self.running.get_mut(&number).filter(|running| running.worker == worker) {
+                    running.counted.set_idle(states.waiting.contains(&number));
+                }
+            }
         }
         self.dispatch(now);
     }
@@ -198,7 +215,11 @@ impl State {
         }
         let slots = self.slots();
         if let Some(task) = self.take_running(worker, done.id) {
-            let outcome = done.outcome.map(|outcome| pb::TaskOutcome { querier, slots, ..outcome });
+            let has_begun = task.query.has_begun();
+            if has_begun && is_too_large(&done) {
+                self.queries.expect_task(&task.query, now);
+            }
+            let outcome = done.outcome.map(|outcome| pb::TaskOutcome { querier, slots, has_begun, ..outcome });
             let missing = || RpcError::Internal("querier sent an empty outcome".into());
             // The caller may have dropped the receiver just before its guard runs.
             let _ = task.response.send(outcome.ok_or_else(missing));
@@ -282,6 +303,11 @@ impl State {
             self.metrics.requeued.inc();
             self.enqueue(number, task);
         }
+    }
+
+    /// Removes a task that waits for a querier.
+    fn take_queued(&mut self, number: u64) -> Option<Task> {
+        self.queue.remove(number).or_else(|| self.retries.remove(&number))
     }
 
     /// Removes a running task, unless it has moved from `worker` to another querier.

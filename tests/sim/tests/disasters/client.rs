@@ -251,7 +251,10 @@ impl Client {
             Err(error) => {
                 let Refusal { status, text } = error.downcast().with_context(|| format!("{question:?}"))?;
                 tracing::info!(?question, %status, text);
-                let says_why = status.is_server_error() && CAUSES.iter().any(|cause| text.contains(cause));
+                // Tasks that hang can keep a query from beginning.
+                let is_overload = status == StatusCode::TOO_MANY_REQUESTS && text.contains("has not begun");
+                let says_why =
+                    is_overload || status.is_server_error() && CAUSES.iter().any(|cause| text.contains(cause));
                 ensure!(may_fail && says_why, "{question:?} fails with {status}: {text}");
                 return Ok(Err(text));
             }

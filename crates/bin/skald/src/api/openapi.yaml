@@ -17,7 +17,7 @@ info:
     With `auth_enabled`, `X-Scope-OrgID` names the tenant. With users, a request without valid credentials gets 401,
     and a request without the right or the tenant gets 403. So does a request from a page of another site. Times are Unix seconds, Unix nanoseconds or RFC 3339.
     Programs can tell errors apart by the response header `X-Skald-Error-Code`: `series_limit`, `memory_limit`, `length_limit`,
-    `entries_limit`, `query_limit` (any other limit on queries), `timeout`, `unknown_task` (a querier is too old), `login_required`,
+    `entries_limit`, `query_limit` (any other limit on queries), `timeout`, `overloaded` (retry later), `unknown_task` (a querier is too old), `login_required`,
     `tenant_required`, `tenant_denied`, `no_rule_groups`, `nothing_stored` (all lines of a push were rejected) or `other`. Later releases may add codes.
 tags:
   - name: Pushing lines

@@ -21,7 +21,7 @@ use skald_wire::{
 
 use super::{
     output::TaskOutput,
-    schedulers::{Balancer, Named, Schedulers},
+    schedulers::{Balancer, Named, Schedulers, Turn},
     task_kind::TaskKind,
 };
 use crate::{
@@ -227,7 +227,7 @@ impl Dispatcher {
             let wants_spare = querier_error.is_some() && attempt % 2 == 1;
             let scheduler = match wants_spare.then(|| self.balancer.pick_spare()).flatten() {
                 Some(spare) => spare,
-                None => self.scheduler(request.deadline).await?,
+                None => self.scheduler(request, attempt).await?,
             };
             let is_last_resort = attempt == self.retries_max
                 || (attempt > 0 && began.elapsed() >= INGESTERS_RETRIED_FOR)
@@ -243,6 +243,9 @@ impl Dispatcher {
             };
             if let Ok(outcome) = &response {
                 self.querier_slots.store(outcome.slots, Ordering::Relaxed);
+                if let (Some(ticket), true) = (&request.ticket, outcome.has_begun) {
+                    ticket.begin();
+                }
             }
             let querier = response.as_ref().ok().map(|outcome| outcome.querier.clone());
             let checked = match &response {
@@ -272,13 +275,17 @@ impl Dispatcher {
         }
     }
 
-    /// Returns the next scheduler, waiting for one if necessary.
-    async fn scheduler(&self, deadline: Instant) -> Result<Named, QueryError> {
+    /// Returns the scheduler of the request, or the next one for a retry. Waits for one if necessary.
+    async fn scheduler(&self, request: &RequestContext, attempt: u32) -> Result<Named, QueryError> {
+        let turn = match &request.ticket {
+            Some(ticket) if attempt == 0 => Turn::Query(*ticket.turn.get_or_init(|| self.balancer.next_query())),
+            _ => Turn::Next,
+        };
         // Wait at most half of the remaining time, so that this error arrives before the request times out.
-        let remaining = deadline.saturating_duration_since(Instant::now()) / 2;
+        let remaining = request.deadline.saturating_duration_since(Instant::now()) / 2;
         let give_up_at = Instant::now() + remaining.min(SCHEDULER_TIMEOUT);
         loop {
-            if let Some(next) = self.balancer.pick() {
+            if let Some(next) = self.balancer.pick(turn) {
                 return Ok(next);
             }
             if Instant::now() >= give_up_at {
@@ -324,6 +331,7 @@ fn to_message(
         memory_max: request.task_memory_max,
         no_optimizations: request.optimizations.are_off(),
         history_before_ns,
+        ticket: request.ticket.as_ref().map(|ticket| ticket.to_message()),
     })
 }
 

@@ -30,7 +30,8 @@ pub(crate) async fn check_size(
         return Ok(());
     }
     // Without the indexes, the check would itself read all that the limit forbids. So would filters on metadata.
-    let request = &RequestContext { optimizations: Optimizations::On, sizes_whole_streams: true, ..request.clone() };
+    let request =
+        &RequestContext { optimizations: Optimizations::On, sizes_whole_streams: true, ..request.without_ticket() };
     let total = |task| StreamsTask { listing: Listing::Sums(Vec::new()), ..task };
     if size_error(dispatcher, request, selections.iter().cloned().map(total).collect()).await?.is_none() {
         return Ok(());

@@ -26,11 +26,21 @@ pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Sen
 /// A scheduler with its name.
 pub(crate) type Named = (String, Arc<dyn SchedulerApi>);
 
+/// The position of a task in the round-robin order.
+#[derive(Clone, Copy)]
+pub(crate) enum Turn {
+    Next,
+    /// A result of [`Balancer::next_query`].
+    Query(usize),
+}
+
 /// Spreads tasks over the schedulers.
 pub(crate) struct Balancer {
     discovery: Discovery,
     pub(crate) outliers: Outliers,
     next: AtomicUsize,
+    /// Counted apart from other tasks, or queries that each follow one of those would skip every other scheduler.
+    next_query: AtomicUsize,
     next_spare: AtomicUsize,
 }
 
@@ -38,12 +48,20 @@ impl Balancer {
     pub(crate) fn new(regular: Schedulers, spare: Schedulers, ejected: Gauge) -> Self {
         let discovery = Discovery { regular, spare };
         let outliers = Outliers::new(discovery.clone(), ejected);
-        Self { discovery, outliers, next: AtomicUsize::new(0), next_spare: AtomicUsize::new(0) }
+        Self { discovery, outliers, next: 0.into(), next_query: 0.into(), next_spare: 0.into() }
     }
 
-    /// Returns the next scheduler, which is a spare if all regular ones have failed.
-    pub(crate) fn pick(&self) -> Option<Named> {
-        let regular = self.next_of((self.discovery.regular)(), &self.next)?;
+    pub(crate) fn next_query(&self) -> usize {
+        self.next_query.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// Returns the scheduler whose `turn` it is, or a spare if all regular ones have failed.
+    pub(crate) fn pick(&self, turn: Turn) -> Option<Named> {
+        let turn = match turn {
+            Turn::Next => self.next.fetch_add(1, Ordering::Relaxed),
+            Turn::Query(turn) => turn,
+        };
+        let regular = self.one_of((self.discovery.regular)(), turn)?;
         if self.works(&regular) {
             return Some(regular);
         }
@@ -51,12 +69,12 @@ impl Balancer {
     }
 
     pub(crate) fn pick_spare(&self) -> Option<Named> {
-        self.next_of((self.discovery.spare)(), &self.next_spare)
+        self.one_of((self.discovery.spare)(), self.next_spare.fetch_add(1, Ordering::Relaxed))
     }
 
-    fn next_of(&self, mut schedulers: Vec<Named>, next: &AtomicUsize) -> Option<Named> {
+    fn one_of(&self, mut schedulers: Vec<Named>, turn: usize) -> Option<Named> {
         self.outliers.remove_ejected(&mut schedulers, |(name, _)| name);
-        let index = next.fetch_add(1, Ordering::Relaxed).checked_rem(schedulers.len())?;
+        let index = turn.checked_rem(schedulers.len())?;
         Some(schedulers.swap_remove(index))
     }
 
@@ -87,7 +105,7 @@ impl Balancer {
         loop {
             tokio::time::sleep(FAILURE_POLL_INTERVAL).await;
             if !self.works(scheduler)
-                && let Some(other) = self.pick().filter(|other| self.works(other))
+                && let Some(other) = self.pick(Turn::Next).filter(|other| self.works(other))
             {
                 return other;
             }
@@ -190,13 +208,24 @@ mod tests {
     async fn failures(balancer: &Balancer, tasks: usize) -> usize {
         let mut failures = 0;
         for _ in 0..tasks {
-            let scheduler = balancer.pick().unwrap();
+            let scheduler = balancer.pick(Turn::Next).unwrap();
             let call = balancer.execute(&scheduler, Default::default(), || Some(Default::default()));
             let response = timeout(Duration::from_secs(7), call).await.unwrap();
             failures += usize::from(response.and_then(|outcome| probe::check(&outcome)).is_err());
             sleep(Duration::from_secs(1)).await;
         }
         failures
+    }
+
+    #[tokio::test]
+    async fn the_tasks_of_a_query_go_to_one_scheduler_and_queries_take_turns() {
+        let both: Vec<Named> = ["a", "b"].map(|name| (name.into(), Arc::new(Fake::default()) as _)).into();
+        let balancer = Balancer::new(Arc::new(move || both.clone()), Arc::new(Vec::new), Gauge::default());
+        for expect in ["a", "b", "a"] {
+            balancer.pick(Turn::Next).unwrap();
+            let turn = Turn::Query(balancer.next_query());
+            assert_eq!([turn; 3].map(|turn| balancer.pick(turn).unwrap().0), [expect; 3]);
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -39,8 +39,11 @@ use crate::{
     error::QueryError,
     explore::{RefusalsRequest, UsageRequest, report_refusals, report_usage_of_tenants, usage_body},
     metric_query::largest,
-    request::{Caller, InstantRequest, MetadataBounds, Omissions, RequestContext, Scope, time_range},
+    request::{Caller, InstantRequest, MetadataBounds, Omissions, RequestContext, Scope, Ticket, time_range},
 };
+
+/// Value of `Retry-After` in an overload: time for some of the running queries to end.
+const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 /// State shared by the routes.
 pub(crate) struct RouteState {
@@ -190,6 +193,7 @@ async fn serve_inner(
             limits,
             id: current_request_id().map_or_else(String::new, |id| id.to_string()),
             deadline: Instant::now() + timeout,
+            ticket: Ticket::of(&caller, timeout).map(Arc::new),
             no_cache: optimizations.are_off() || cache_control.trim().eq_ignore_ascii_case("no-cache"),
             optimizations,
             sizes_whole_streams: false,
@@ -372,5 +376,6 @@ fn json(status: StatusCode, body: impl Into<Body>) -> Response {
 
 fn rejection(error: QueryError) -> ApiError {
     let status = StatusCode::from_u16(error.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    ApiError::query(status, error.message).with_code(error.code)
+    let rejection = ApiError::query(status, error.message).with_code(error.code);
+    if status == StatusCode::TOO_MANY_REQUESTS { rejection.retry_after(RETRY_AFTER) } else { rejection }
 }

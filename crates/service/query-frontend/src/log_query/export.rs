@@ -130,6 +130,8 @@ impl Export {
             Err(error) => return Err(error.after(timeout)),
         };
         self.check_warnings()?;
+        // The response may begin with this page, even if the scheduler has given the query no place for it.
+        self.request.ticket.iter().for_each(|ticket| ticket.begin());
         // No cursor can divide equal lines, so a page exceeds its limit if it has too little room for them.
         if matches > part.limit {
             if part.limit < self.query.range.limit {

@@ -83,8 +83,9 @@ impl Caller {
 
     /// Adds the other possible sources of a limit to an error that names one.
     pub(crate) fn explain(&self, mut error: QueryError) -> QueryError {
-        use ErrorCode::{EntriesLimit, LengthLimit, QueryLimit, SeriesLimit, Timeout};
-        let names_limit = matches!(error.code, SeriesLimit | LengthLimit | EntriesLimit | QueryLimit | Timeout);
+        use ErrorCode::{EntriesLimit, LengthLimit, Overloaded, QueryLimit, SeriesLimit, Timeout};
+        let names_limit =
+            matches!(error.code, SeriesLimit | LengthLimit | EntriesLimit | QueryLimit | Timeout | Overloaded);
         if self.has_own_limits && names_limit {
             error.message += "; the users file or the header X-Loki-Query-Limits also sets limits for this request";
         }

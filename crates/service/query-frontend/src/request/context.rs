@@ -17,7 +17,7 @@ use skald_model::{ErrorCode, TenantId, TimeRange};
 use skald_wire::pb;
 use tokio::sync::Semaphore;
 
-use super::{caller::Caller, omissions::Omissions, scope::Scope};
+use super::{caller::Caller, omissions::Omissions, scope::Scope, ticket::Ticket};
 use crate::error::QueryError;
 
 /// The purpose of a task.
@@ -49,6 +49,8 @@ pub(crate) struct RequestContext {
     pub(crate) id: String,
     /// Time at which the request times out.
     pub(crate) deadline: Instant,
+    /// `None` if its tasks need not wait for the query to begin.
+    pub(crate) ticket: Option<Arc<Ticket>>,
     /// Length of the time range of a query that is split by time, or 0.
     pub(crate) query_ns: u64,
     /// Whether to bypass the results cache.
@@ -96,6 +98,11 @@ impl RequestContext {
         let bytes_max = bytes_max.min(self.process_memory.limit() / ATTEMPT_MEMORY_DIVISOR);
         let memory = Budget::within(self.process_memory.share(Part::Queries), bytes_max);
         Self { memory, task_memory_max: bytes_max, ..self.clone() }
+    }
+
+    /// Returns the context for a cheap check beside the query. Its tasks neither wait for the query to begin, nor begin it.
+    pub(crate) fn without_ticket(&self) -> Self {
+        Self { ticket: None, ..self.clone() }
     }
 
     /// Bytes that one task may read, if the tenant has such a limit.

@@ -192,6 +192,8 @@ async fn fetch_validators(
     let all = StepSplit { start_ns: query.interval_of(first).start_ns, end_ns: query.interval_of(last).end_ns };
     let ranges = query.reach.times_of([all]);
     let times: Vec<TimeSet> = splits.iter().map(|&split| query.times_of(split)).collect();
+    // A query that the cache can answer waits for no other.
+    let request = &request.without_ticket();
     let mut tasks = Vec::new();
     for &(from, to) in ranges.ranges() {
         let within = times.iter().flat_map(TimeSet::ranges).filter(|read| from <= read.0 && read.1 <= to);

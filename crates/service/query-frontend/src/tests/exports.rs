@@ -63,6 +63,17 @@ fn has(text: &str, lines: &[(i64, String)]) -> bool {
 }
 
 #[tokio::test]
+async fn a_running_export_cannot_be_refused_even_if_its_first_page_needed_no_place() {
+    let lines = even(1000, 10, 2 * HOUR);
+    let world = World::new(Limits::default(), querier(lines.clone(), usize::MAX));
+    world.scheduler.has_places.store(false, Ordering::Relaxed);
+    assert!(has(&rest(begin(&world, "").await).await, &lines));
+    let tickets = world.scheduler.tickets.lock();
+    let have_begun: Vec<_> = tickets.iter().map(|ticket| ticket.unwrap().has_begun).collect();
+    assert!(have_begun.len() > 1 && !have_begun[0] && !have_begun[1..].contains(&false), "{have_begun:?}");
+}
+
+#[tokio::test]
 async fn a_window_that_fits_is_read_at_most_three_times() {
     let limits = Limits { max_query_memory: ByteSize::mib(4), ..Limits::default() };
     // The length of a window, the time that has lines, and their number. A page holds 2000.

@@ -2,7 +2,7 @@
 
 use std::sync::{
     Arc,
-    atomic::{AtomicUsize, Ordering},
+    atomic::{AtomicBool, AtomicUsize, Ordering},
 };
 
 use async_trait::async_trait;
@@ -47,6 +47,10 @@ pub(super) struct Scheduler {
     pub(super) no_optimizations: Mutex<Vec<bool>>,
     /// The number of queriers of release 1.2.0. A task tries them first.
     pub(super) old_queriers: AtomicUsize,
+    /// The ticket of each task.
+    pub(super) tickets: Mutex<Vec<Option<pb::QueryTicket>>>,
+    /// Whether outcomes report that the query has begun.
+    pub(super) has_places: AtomicBool,
     /// Every outcome reports these.
     pub(super) omissions: Mutex<Vec<pb::Omission>>,
 }
@@ -57,6 +61,7 @@ impl SchedulerApi for Scheduler {
         *self.last_caller.lock() = (request.request_id, request.traceparent);
         *self.last_actors.lock() = request.actors;
         self.no_optimizations.lock().push(request.no_optimizations);
+        self.tickets.lock().push(request.ticket);
         let is_old = request.avoided_queriers.len() < self.old_queriers.load(Ordering::Relaxed);
         let querier = format!("q{}", request.avoided_queriers.len());
         *self.last_avoided.lock() = request.avoided_queriers;
@@ -75,6 +80,7 @@ impl SchedulerApi for Scheduler {
             basis,
             semantics_version: if is_old { 5 } else { skald_logql::SEMANTICS_VERSION },
             slots: self.slots.load(Ordering::Relaxed) as u32,
+            has_begun: self.has_places.load(Ordering::Relaxed),
         })
     }
 
@@ -106,6 +112,8 @@ impl World {
             no_optimizations: Mutex::default(),
             old_queriers: AtomicUsize::new(0),
             omissions: Mutex::default(),
+            tickets: Mutex::default(),
+            has_places: AtomicBool::new(true),
             last_caller: Mutex::default(),
             last_actors: Mutex::default(),
             last_avoided: Mutex::default(),

@@ -16,6 +16,7 @@ const RETRIES_WAITING_MAX: usize = 256;
 impl State {
     /// Dispatches the waiting retries, then queued tasks, while queriers have capacity for them.
     pub(crate) fn dispatch(&mut self, now: Instant) {
+        self.queries.review(self.slots(), now);
         for (number, task) in std::mem::take(&mut self.retries) {
             self.assign(number, task, now);
         }
@@ -29,7 +30,9 @@ impl State {
     fn next_regular(&self) -> Option<u64> {
         // The slot of a waiting task is for other queries. More tasks of its own query would only wait as well.
         let slots = self.slots();
-        self.next(Admission::Regular, Order::OldestFirst, |task| task.query.running() < slots)
+        self.next(Admission::Regular, Order::OldestFirst, |task| {
+            task.query.is_admitted() && task.query.running() < slots
+        })
     }
 
     /// The newest goes first, so that a small query does not wait for the trial of each panel of an open dashboard.
@@ -55,7 +58,7 @@ impl State {
         let can_preempt = |class, tenant: Option<&str>| {
             !queriers.is_empty() && tenant.is_none_or(|tenant| victim(class, tenant).is_some())
         };
-        let next = self.queue.find(Order::NewestFirst, can_preempt, |task| task.query.may_start_preemptible());
+        let next = self.queue.find(Order::NewestFirst, can_preempt, |task| task.query.may_preempt());
         let Some((_, Task { owner, .. })) = next else { return };
         let Some((worker, number)) = victim(owner.class, &owner.tenant) else { return };
         let Some(task) = self.take_running(worker, number) else { return };
@@ -77,8 +80,8 @@ impl State {
             };
             Some((self.choose(free, avoided, affinity(&task.request))?, admission))
         };
-        let admitted = admit(Admission::Regular)
-            .or_else(|| admit(Admission::Preemptible).filter(|_| task.query.may_start_preemptible()));
+        let regular = if task.query.is_admitted() { admit(Admission::Regular) } else { None };
+        let admitted = regular.or_else(|| admit(Admission::Preemptible).filter(|_| task.query.may_start_preemptible()));
         match admitted {
             Some((worker, admission)) => self.start(worker, admission, number, task, now),
             None => _ = self.retries.insert(number, task),
@@ -114,7 +117,8 @@ impl State {
             worker.capacity.admit(number, task.owner.clone(), admission, now);
             worker.task_started.notify_one();
             self.metrics.queue_seconds.observe(waited.as_secs_f64());
-            self.running.insert(number, Running { worker: id, since: now, _counted: task.query.start_task(), task });
+            self.running.insert(number, Running { worker: id, since: now, counted: task.query.start_task(), task });
+            self.queries.review(self.slots(), now);
         } else {
             // The querier is stuck or has just disconnected. Stop using it and requeue the task.
             worker.capacity.resize(0, 0);

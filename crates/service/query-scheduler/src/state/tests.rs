@@ -1,5 +1,7 @@
 //! The sharing of one querier among tenants, queries and rules.
 
+mod admission;
+
 use pb::scheduler_message::Message;
 use prometheus_client::registry::Registry;
 
@@ -60,9 +62,13 @@ impl Rig {
     }
 
     fn finish(&mut self, name: &str) -> String {
+        self.finish_with(name, Default::default())
+    }
+
+    fn finish_with(&mut self, name: &str, outcome: pb::TaskOutcome) -> String {
         let (&id, _) = self.running.iter().find(|(_, other)| *other == name).unwrap();
         self.running.remove(&id);
-        self.state.done(self.worker, pb::TaskDone { id, outcome: Some(Default::default()) }, self.now);
+        self.state.done(self.worker, pb::TaskDone { id, outcome: Some(outcome) }, self.now);
         self.events()
     }
 
