@@ -14,6 +14,7 @@ mod refusals;
 mod rights;
 mod sharing;
 mod sources;
+mod teams;
 
 use std::{fs, path::Path, process::Stdio, time::Duration};
 
