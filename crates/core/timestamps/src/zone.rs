@@ -102,6 +102,11 @@ pub(crate) fn in_text(input: &[u8]) -> Option<(Zone<'_>, &[u8])> {
         (offset, rest) if input.len() - rest.len() >= "+01".len() => Some((Zone::Offset(offset), rest)),
         _ => None,
     };
-    let found = named(input).or_else(of_capitals).or_else(of_digits);
+    let of_letter = || match input.strip_prefix(b"Z")? {
+        // These begin a message: `Z-Wave`, `Z:\logs`, `Z=0.2`.
+        [b'-' | b':' | b'.' | b'/' | b'=', next, ..] if !next.is_ascii_whitespace() => None,
+        rest => Some((Zone::Offset(Offset::UTC), rest)),
+    };
+    let found = named(input).or_else(of_capitals).or_else(of_digits).or_else(of_letter);
     found.filter(|(_, rest)| !rest.first().is_some_and(|next| next.is_ascii_alphanumeric() || *next == b'_'))
 }
