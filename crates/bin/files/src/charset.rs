@@ -20,6 +20,10 @@ use crate::{
 const SAMPLE_BYTES: usize = 1 << 20;
 const EVIDENCE_BYTES_MAX: usize = 64 << 10;
 
+/// Two bytes of an East Asian code page often happen to be a character of UTF-8. In a line, there are hardly ever more of
+/// these for each invalid sequence.
+const VALID_BY_CHANCE_MAX: usize = 3;
+
 /// The encoding of a file's lines that are not UTF-8.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Charset {
@@ -89,7 +93,7 @@ impl<'a> ByLine<'a> {
         let mut text = Vec::with_capacity(lines.len());
         for line in lines.split_inclusive(|byte| *byte == b'\n') {
             let encoding = if needs_conversion(line) { self.encoding(lines) } else { UTF_8 };
-            if encoding == UTF_8 {
+            if encoding == UTF_8 || is_damaged_utf8(line, encoding) {
                 text.extend_from_slice(line);
             } else {
                 text.extend_from_slice(encoding.decode_without_bom_handling(line).0.as_bytes());
@@ -116,7 +120,7 @@ impl<'a> ByLine<'a> {
         self.input = Box::new(rest.into_reader());
         let mut evidence = Vec::new();
         for line in sample.split_inclusive(|byte| *byte == b'\n') {
-            if evidence.len() < EVIDENCE_BYTES_MAX && needs_conversion(line) {
+            if evidence.len() < EVIDENCE_BYTES_MAX && needs_conversion(line) && !is_damaged_utf8(line, UTF_8) {
                 evidence.extend_from_slice(line);
             }
         }
@@ -137,6 +141,18 @@ impl Read for ByLine<'_> {
         }
         self.text.read(out)
     }
+}
+
+/// Programs cut long values within a character. Returns whether `line` has enough valid characters to be such UTF-8, rather
+/// than text in `encoding`.
+fn is_damaged_utf8(line: &[u8], encoding: CodePage) -> bool {
+    let (mut valid, mut invalid) = (0, 0);
+    for chunk in line.utf8_chunks() {
+        valid += chunk.valid().chars().filter(|c| !c.is_ascii()).count();
+        invalid += usize::from(!chunk.invalid().is_empty());
+    }
+    let is_east_asian = encoding != UTF_8 && !encoding.is_single_byte();
+    if is_east_asian { valid > invalid * VALID_BY_CHANCE_MAX } else { valid >= invalid.max(1) }
 }
 
 /// ISO-2022-JP has only the bytes of ASCII, and shows by the escape sequence that begins its kanji.

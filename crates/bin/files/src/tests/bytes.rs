@@ -42,11 +42,33 @@ fn the_option_replaces_the_guess_and_leaves_utf8_alone() {
 #[test]
 fn a_bad_byte_changes_no_other_line_and_the_guess_is_named() {
     let line = "주문 \x1b[31m결제\x1b(B\x1b[m";
-    for bad in [&b"user \xff"[..], &"실패".as_bytes()[..5]] {
+    for bad in [&b"user \xff"[..], &"실패".as_bytes()[..2]] {
         let read = Folder::of(&[("a", [line.as_bytes(), bad, line.as_bytes()].join(&b'\n'))]).read("");
         assert!(matches!(read.texts()[..], [first, _, last] if first == line && last == line), "{:?}", read.texts());
         assert!(read.assumptions.iter().any(|assumption| matches!(assumption, Assumption::Encoding(_))));
     }
+}
+
+#[test]
+fn a_cut_character_changes_no_other_character_of_its_line() {
+    for word in ["결제에 실패", "Grüße aus Kö", "José Mü", "실패"] {
+        let cut = &word.as_bytes()[..word.len() - 1];
+        let shown = String::from_utf8_lossy(cut);
+        let read = Read::of("a", cut, false);
+        assert_eq!((read.texts(), &*read.assumptions), (vec![&*shown], &[Assumption::NoTimes][..]));
+        let array = [br#"[{"a":""#, word.as_bytes(), br#""},{"a":""#, cut, br#""}]"#].concat();
+        assert_eq!(Read::of("a", &array, false).texts(), [word, &*shown].map(|text| format!(r#"{{"a":"{text}"}}"#)));
+        let read = Read::of("a", &[cut, b"\nGr\xfc\xdfe aus K\xf6ln"].concat(), false);
+        assert_eq!(read.texts(), [&*shown, "Grüße aus Köln"]);
+    }
+}
+
+#[test]
+fn a_line_of_a_code_page_may_look_like_damaged_utf8() {
+    let lines = ["订单支付失败，请稍后重试", "系统失败"];
+    let chunks = Vec::from_iter(GBK.encode(lines[1]).0.utf8_chunks().map(|chunk| chunk.valid().chars().count()));
+    assert_eq!(chunks, [3, 0]);
+    assert_eq!(Read::of("a", &GBK.encode(&lines.join("\n")).0, false).texts(), lines);
 }
 
 #[test]
