@@ -1,6 +1,6 @@
 //! The decisions about a file that its content does not prove.
 
-/// A decision that the user should be told about.
+/// A decision that may be wrong, and that the user can correct.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Assumption {
     /// The encoding that the detector has chosen.
@@ -23,14 +23,10 @@ pub enum Assumption {
     NoTimes,
     /// Most entries have the time of a neighbour.
     FewTimes,
-    /// The number of the first line that begins an entry, and has the time of a neighbour.
-    BorrowedTime(u64),
-    /// Some lines begin with a time that is taken for a part of a message.
-    IgnoredTimes,
-    /// The number of the first line that was joined to its predecessor, and may be a record of its own.
+    /// The first line or record, such as `line 7`, that seems to state a time, but has the time of a neighbour.
+    IgnoredTime(String),
+    /// The number of the first line that looks like a record, but was joined to its predecessor.
     JoinedLine(u64),
-    /// The file has the name of a rotated file, but was written at the same time as another of that name.
-    SideBySide,
     /// Only its name makes it a rotated file, since it comes through a pipe.
     Rotation,
 }

@@ -155,7 +155,7 @@ impl Content<'_> {
 
     fn read_text(&self, mut file: LogFile, content: Decompressed<'_>, emit: Emit<'_>) -> Result<()> {
         let charset = Cell::new(None);
-        let mut text = Lookahead::new(self.decode(&mut file, content, &charset)?);
+        let mut text = Lookahead::new(self.decode(&file, content, &charset)?);
         let is_pipe = file.modified.is_none();
         file.format = if file.is_verbatim {
             records::array_or_lines(&mut text)
@@ -170,7 +170,6 @@ impl Content<'_> {
                 }
             }
         };
-        file.formats.extend(file.format.name());
         if let Some(modified) = file.modified {
             let (modified, named_date) = (modified.as_nanos(), names::date(&file.path));
             let mut sample = Sample { text: &mut text, format: file.format, modified, named_date };
@@ -192,7 +191,7 @@ impl Content<'_> {
     /// Returns the text as UTF-8. Sets `charset` as soon as it is decided.
     fn decode<'a>(
         &self,
-        file: &mut LogFile,
+        file: &LogFile,
         mut content: Decompressed<'a>,
         charset: &'a Cell<Option<Charset>>,
     ) -> Result<Box<dyn Read + 'a>> {
@@ -200,7 +199,6 @@ impl Content<'_> {
             content.bytes = zeros::skip_leading(content.bytes)?;
         }
         let text = content.text()?;
-        file.formats = text.formats;
         let is_pipe = file.modified.is_none();
         // UTF-16 cannot be cut into lines before it is decoded.
         let utf16 = self.code_page.filter(|given| [UTF_16LE, UTF_16BE].contains(given));

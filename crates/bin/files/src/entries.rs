@@ -1,6 +1,6 @@
 //! Turns raw lines into entries: decodes them, joins stack traces, and gives each entry a timestamp of its own.
 
-use std::{borrow::Cow, collections::BTreeMap, sync::LazyLock};
+use std::{borrow::Cow, collections::BTreeMap};
 
 use anyhow::ensure;
 use regex::Regex;
@@ -27,6 +27,9 @@ const REPEATS_MAX: usize = 100_000;
 
 /// A time this close to the present is as good as the present.
 const RECENT_NS: u64 = 60_000_000_000;
+
+/// A message may list a few times. An entry with this many joined lines that have one has probably swallowed records.
+const JOINED_TIMES_MAX: u64 = 20;
 
 const MILLISECOND_NS: i64 = 1_000_000;
 
@@ -72,14 +75,15 @@ pub struct Entries {
     has_unused_times: bool,
     /// See [`Assumption::JoinedLine`].
     first_joined: Option<u64>,
-    /// See [`Assumption::BorrowedTime`].
-    first_undated: Option<u64>,
+    /// The number of lines with a time that were joined to the last entry.
+    joined_times: u64,
+    /// See [`Assumption::IgnoredTime`].
+    first_ignored: Option<String>,
     fallback: Fallback,
     joining: Joining,
-    /// True if invalid bytes have become U+FFFD already.
-    is_converted: bool,
+    format: Format,
     charset: Option<Charset>,
-    rotation: Option<Assumption>,
+    has_assumed_origin: bool,
     /// The entries that are not handed out yet, with the times of their first lines.
     held: Vec<Entry>,
     /// The latest stated time.
@@ -88,12 +92,14 @@ pub struct Entries {
     repeats: BTreeMap<i64, i64>,
     last_timestamp: i64,
     lines: u64,
+    /// The lines of the verbatim files before the current one.
+    earlier_lines: u64,
     /// The number of entries that state a time.
     dated: u64,
     /// The lines with a time, less those without one. Stack traces do not count.
     dated_lead: i64,
-    /// The number of the first line with bytes that could not be decoded.
-    pub first_garbled: Option<u64>,
+    /// The first line or record, such as `line 7`, with bytes that could not be decoded.
+    pub first_garbled: Option<String>,
     /// The number of entries that state no time.
     pub undated: u64,
 }
@@ -117,9 +123,8 @@ impl Entries {
             None if file.is_verbatim => Fallback::Error,
             None => Fallback::Clock,
         };
-        // The cells of a table were decoded when they became JSON.
-        let is_converted = matches!(file.format, Format::Csv { .. } | Format::Extended);
-        Self { fallback, probe, rotation: file.rotation.clone(), ..Self::new(times, joining, is_converted) }
+        let LogFile { format, has_assumed_origin, .. } = *file;
+        Self { fallback, probe, format, has_assumed_origin, ..Self::new(times, joining) }
     }
 
     /// Goes on with another verbatim file, whose entries must stay distinct from those so far.
@@ -128,15 +133,16 @@ impl Entries {
             times: self.times,
             probe: self.probe,
             has_unused_times: self.has_unused_times,
-            is_converted: self.is_converted,
+            format: self.format,
             charset: self.charset,
+            first_garbled: self.first_garbled,
             ..
         } = Self::of_file(file, options, now);
+        self.earlier_lines = self.lines;
     }
 
     /// Notes the encoding from which the following lines were converted.
     pub fn set_charset(&mut self, charset: Charset) {
-        self.is_converted |= charset.encoding() != encoding_rs::UTF_8;
         self.charset = Some(charset);
     }
 
@@ -153,19 +159,19 @@ impl Entries {
     /// Returns what was assumed for the lines so far.
     pub fn assumptions(&self) -> Vec<Assumption> {
         let mut all = self.times.as_ref().map_or_else(Vec::new, |times| times.assumptions().to_vec());
-        if let Some(Charset::Detected(encoding)) = self.charset {
+        if let Some(Charset::Detected(encoding)) = self.charset
+            && encoding != encoding_rs::UTF_8
+        {
             all.push(Assumption::Encoding(encoding.name()));
         }
         if matches!(self.fallback, Fallback::Modified(_)) && self.undated > self.dated {
             all.push(if self.is_dated() { Assumption::FewTimes } else { Assumption::NoTimes });
-        } else if self.is_dated() && !self.is_verbatim() {
-            all.extend(self.first_undated.map(Assumption::BorrowedTime));
-        }
-        if !all.contains(&Assumption::IgnoredTimes) {
+        } else {
+            all.extend(self.first_ignored.clone().map(Assumption::IgnoredTime));
             all.extend(self.first_joined.map(Assumption::JoinedLine));
         }
         all.extend(self.has_unused_times.then_some(Assumption::UnusedTimes));
-        all.extend(self.rotation.clone());
+        all.extend(self.has_assumed_origin.then_some(Assumption::Rotation));
         all
     }
 
@@ -184,25 +190,27 @@ impl Entries {
         }
     }
 
-    fn new(times: Option<Times>, joining: Joining, is_converted: bool) -> Self {
+    fn new(times: Option<Times>, joining: Joining) -> Self {
         Self {
             times,
             probe: None,
             probed_lines: 0,
             has_unused_times: false,
             first_joined: None,
-            first_undated: None,
+            joined_times: 0,
+            first_ignored: None,
             fallback: Fallback::Error,
             joining,
-            is_converted,
+            format: Format::Lines,
             charset: None,
-            rotation: None,
+            has_assumed_origin: false,
             dated: 0,
             held: Vec::new(),
             stated: None,
             repeats: BTreeMap::new(),
             last_timestamp: i64::MIN,
             lines: 0,
+            earlier_lines: 0,
             dated_lead: 0,
             first_garbled: None,
             undated: 0,
@@ -216,35 +224,32 @@ impl Entries {
     pub fn add(&mut self, line: &[u8], now: i64) -> anyhow::Result<()> {
         self.lines += 1;
         let text = String::from_utf8_lossy(without_ending(line));
-        if matches!(text, Cow::Owned(_)) || (self.is_converted && text.contains(char::REPLACEMENT_CHARACTER)) {
-            self.first_garbled.get_or_insert(self.lines);
+        let is_garbled =
+            matches!(text, Cow::Owned(_)) || self.is_converted() && text.contains(char::REPLACEMENT_CHARACTER);
+        if is_garbled && self.first_garbled.is_none() {
+            self.first_garbled = Some(self.place());
         }
         self.look_for_unused_time(&text, now);
-        let stated = self.times.as_mut().and_then(|times| times.find(&text));
-        let has_time = stated.is_some();
-        let stated = stated.filter(|time| self.is_verbatim() || *time >= STATED_MIN);
-        let continues = self.continues(&text, has_time);
-        if let Some(open) =
-            self.held.last_mut().filter(|open| continues && open.text.len() + text.len() < JOINED_BYTES_MAX)
-        {
-            if self.first_joined.is_none() && matches!(self.joining, Joining::Likely) && !text.trim().is_empty() {
-                // Without times, only the indentation shows where a record begins.
-                let is_trace = is_trace_line(&text) || ends_traceback(&open.text, &text);
-                let is_guess = self.stated.is_none() || !is_trace || looks_like_record(&text);
-                self.first_joined = is_guess.then_some(self.lines);
-            }
-            open.text.push('\n');
-            open.text.push_str(&text);
-            open.read_bytes += line.len() as u64;
+        let found = self.times.as_mut().and_then(|times| times.find(&text));
+        let continues = self.continues(&text, found.is_some());
+        let fits = self.held.last().is_some_and(|open| open.text.len() + text.len() < JOINED_BYTES_MAX);
+        if continues && fits {
+            self.join(&text, found.is_some(), line.len());
             return Ok(());
         }
+        self.joined_times = 0;
+        if let Some((times, found)) = self.times.as_mut().zip(found) {
+            times.accept(found);
+        } else if self.first_ignored.is_none() && !self.is_verbatim() && self.may_have_time(&text) {
+            self.first_ignored = Some(self.place());
+        }
+        let stated = found.map(|found| found.nanos).filter(|time| self.is_verbatim() || *time >= STATED_MIN);
         if let Some(first) = stated.filter(|_| self.awaits_time()) {
             self.held.iter_mut().for_each(|entry| entry.timestamp = first);
         }
         let is_kept = self.is_verbatim() || !text.trim().is_empty();
         if self.times.is_some() && stated.is_none() && is_kept {
             self.undated += 1;
-            self.first_undated.get_or_insert(self.lines);
         }
         self.dated += u64::from(stated.is_some());
         self.stated = stated.or(self.stated);
@@ -253,11 +258,48 @@ impl Entries {
         if self.held.len() > UNDATED_MAX { self.check_times() } else { Ok(()) }
     }
 
+    /// Adds `line` to the last entry.
+    fn join(&mut self, line: &str, has_time: bool, read_bytes: usize) {
+        self.joined_times += u64::from(has_time);
+        if self.first_joined.is_none() && matches!(self.joining, Joining::Likely) && self.is_dated() {
+            let has_own_level = self.held.last().is_some_and(|open| has_own_level(&open.text, line));
+            let looks_like_record = has_own_level || self.may_have_time(line) || self.joined_times >= JOINED_TIMES_MAX;
+            self.first_joined = looks_like_record.then_some(self.lines);
+        }
+        if let Some(open) = self.held.last_mut() {
+            open.text.push('\n');
+            open.text.push_str(line);
+            open.read_bytes += read_bytes as u64;
+        }
+    }
+
+    fn may_have_time(&self, line: &str) -> bool {
+        self.is_dated() && !is_trace_line(line) && self.times.as_ref().is_some_and(|times| times.may_have_time(line))
+    }
+
+    /// Returns whether invalid bytes may have become U+FFFD already.
+    fn is_converted(&self) -> bool {
+        // The cells of a table were decoded when they became JSON.
+        let is_table = matches!(self.format, Format::Csv { .. } | Format::Extended);
+        match self.charset {
+            Some(charset) => is_table || charset.encoding() != encoding_rs::UTF_8,
+            // Only a pipe has invalid bytes without an encoding.
+            None => is_table && self.fallback == Fallback::Clock,
+        }
+    }
+
+    /// Names the current line for the user.
+    fn place(&self) -> String {
+        let unit = if self.format == Format::Lines { "line" } else { "record" };
+        format!("{unit} {}", self.lines - self.earlier_lines)
+    }
+
     fn look_for_unused_time(&mut self, line: &str, now: i64) {
         let Some(probe) = &mut self.probe else { return };
+        let found = probe.find(line).inspect(|found| probe.accept(*found));
         // A program that is piped in as it runs loses nothing.
         self.has_unused_times =
-            probe.ambiguous.is_some() || probe.find(line).is_some_and(|time| time.abs_diff(now) > RECENT_NS);
+            probe.ambiguous.is_some() || found.is_some_and(|found| found.nanos.abs_diff(now) > RECENT_NS);
         self.probed_lines += 1;
         if self.has_unused_times || self.probed_lines >= UNDATED_MAX {
             (self.probe, self.probed_lines) = (None, 0);
@@ -392,13 +434,12 @@ fn begins_with_level(text: &str) -> bool {
     word.is_some_and(|word| level::named(word.as_bytes()).is_some())
 }
 
-/// Returns whether `line` begins with a level, or has a time of day after at most one word.
-fn looks_like_record(line: &str) -> bool {
-    static TIME: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r"^[^\pL'\x22=]{0,32}(?:\pL{1,9}[^\pL'\x22=]{0,32})?[0-9]{2}:[0-9]{2}:[0-9]{2}")
-            .expect("a constant pattern")
-    });
-    begins_with_level(line.trim_start()) || TIME.is_match(line)
+/// Returns whether `line` begins with a level that is not the level of `record`.
+fn has_own_level(record: &str, line: &str) -> bool {
+    let is_level = |word: &str| level::named(word.as_bytes()).is_some();
+    // Java's `logging` puts the level into the second line.
+    let awaits_level = || !record.contains('\n') && !record.split(|c: char| !c.is_alphabetic()).any(is_level);
+    !line.starts_with(' ') && begins_with_level(line) && !awaits_level() && !record.contains("\nTraceback (")
 }
 
 /// Where records begin with a header of comments, the next header begins a record even if it leaves out the time.
@@ -428,7 +469,7 @@ mod tests {
     fn entries(has_times: bool, joining: Joining, input: &str) -> String {
         let options = EntryOptions { time_format: Some("@%s".to_owned()), ..EntryOptions::default() };
         let times = has_times.then(|| Times::new(&options, 0));
-        let mut entries = Entries::new(times, joining, false);
+        let mut entries = Entries::new(times, joining);
         let mut all = Vec::new();
         for line in input.split_inclusive('\n') {
             entries.add(line.as_bytes(), 5).unwrap();

@@ -5,7 +5,7 @@ use std::{fmt, path::PathBuf};
 use anyhow::Result;
 use skald_model::Timestamp;
 
-use crate::{assumption::Assumption, charset::Charset, lines::Chunk, names, records::Format, times::Times};
+use crate::{charset::Charset, lines::Chunk, names, records::Format, times::Times};
 
 /// A file, a pipe, or a member of an archive.
 #[derive(Clone, Debug)]
@@ -18,15 +18,13 @@ pub struct LogFile {
     pub modified: Option<Timestamp>,
     /// True if its lines are to stay as they are: see `Reader::keeps_named_text`.
     pub is_verbatim: bool,
-    /// The names of its compression, byte order mark and format. Plain text has none.
-    pub formats: Vec<&'static str>,
     pub(crate) format: Format,
     /// The decisions about its times. A pipe has none.
     pub(crate) times: Option<Box<Times>>,
     /// The path that it had before its rotation, if it had one.
     pub(crate) origin: Option<PathBuf>,
-    /// The assumption about a file with the name of a rotated one.
-    pub(crate) rotation: Option<Assumption>,
+    /// True if nothing but its name says that it was rotated.
+    pub(crate) has_assumed_origin: bool,
     /// True if it is an argument.
     pub is_named: bool,
     /// The length of a regular file when it was opened.
@@ -42,11 +40,10 @@ impl LogFile {
             path,
             modified,
             is_verbatim: false,
-            formats: Vec::new(),
             format: Format::Lines,
             times: None,
             origin: None,
-            rotation: None,
+            has_assumed_origin: false,
             is_named: false,
             length: None,
             depth: 0,
@@ -56,6 +53,11 @@ impl LogFile {
     /// Returns the path that the file shares with its rotated predecessors.
     pub fn unrotated_path(&self) -> PathBuf {
         self.origin.as_ref().unwrap_or(&self.path).clone()
+    }
+
+    /// Returns whether its records are its lines, unlike those of a table or of a container's wrapper.
+    pub fn is_plain_text(&self) -> bool {
+        self.format == Format::Lines
     }
 
     /// Returns a name for the program that has written the file.

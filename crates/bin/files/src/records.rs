@@ -41,16 +41,6 @@ pub(crate) enum Format {
 }
 
 impl Format {
-    pub(crate) fn name(self) -> Option<&'static str> {
-        match self {
-            Self::Lines | Self::Container => None,
-            Self::Json => Some("JSON records"),
-            Self::Csv { .. } => Some("CSV"),
-            Self::Extended => Some("a table"),
-            Self::Journal => Some("the journal's export format"),
-        }
-    }
-
     pub(crate) fn split(self, text: impl Read, is_pipe: bool, out: &mut Chunks<'_>) -> Result<()> {
         match self {
             Self::Lines => lines::split(text, out),

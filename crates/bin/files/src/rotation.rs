@@ -19,7 +19,6 @@ use std::{
 };
 
 use crate::{
-    assumption::Assumption,
     content::Content,
     entries::Entries,
     events::{Event, LogFile},
@@ -61,7 +60,7 @@ impl<'a> Rotations<'a> {
         if !source.is_file() {
             // A pipe cannot be read twice.
             let origin = names::surely_unrotated(&file.path);
-            file.rotation = (origin != names::uncompressed(&file.path)).then_some(Assumption::Rotation);
+            file.has_assumed_origin = origin != names::uncompressed(&file.path);
             file.origin = Some(origin);
         } else if file.path.is_file() {
             self.disk.identify(file);
@@ -98,7 +97,6 @@ impl<'a> Files<'a> {
         if self.is_rotation(&file.path, &origin) {
             file.origin = Some(origin.path);
         } else {
-            file.rotation = origin.is_usual.then_some(Assumption::SideBySide);
             let plain = names::uncompressed(&file.path);
             let is_taken = plain == origin.path
                 || plain != file.path && self.exists(&plain) && self.are_side_by_side(&file.path, &plain);

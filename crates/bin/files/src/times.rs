@@ -41,6 +41,17 @@ enum Others {
     InOrder,
 }
 
+/// The time of a line. It counts only if the line begins a record.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LineTime {
+    /// Nanoseconds since the epoch.
+    pub(crate) nanos: i64,
+    cursor: Cursor,
+    form: Form,
+    is_json: bool,
+    has_zone: bool,
+}
+
 /// Reads the times of one file, in order.
 #[derive(Clone, Debug)]
 pub(crate) struct Times {
@@ -48,10 +59,14 @@ pub(crate) struct Times {
     format: Option<String>,
     fields: Fields,
     has_own_field: bool,
+    /// True if the user says which lines begin a record.
+    has_firstline: bool,
     position: Option<Position>,
     /// Without a sample, the first timestamp that begins a line sets the position.
     has_sample: bool,
     others: Others,
+    /// True if most records of the sample are of another program, which writes its time further within the line.
+    is_shared: bool,
     calendar: Calendar,
     cursor: Cursor,
     /// The form of the first timestamp, and whether it is in JSON.
@@ -70,9 +85,11 @@ impl Times {
             format: options.time_format.clone(),
             fields: options.time_field.as_deref().map_or_else(Fields::usual, |field| Fields::of([field])),
             has_own_field: options.time_field.is_some(),
+            has_firstline: options.firstline.is_some(),
             position: None,
             has_sample: false,
             others: Others::InOrder,
+            is_shared: false,
             calendar: Calendar::new(options.zone.clone().unwrap_or(TimeZone::UTC), modified, options.year),
             cursor: Cursor::default(),
             first: None,
@@ -110,15 +127,17 @@ impl Times {
             // Among records of text, such JSON is the body of a request, and its times are not the record's.
             self.fields = Fields::usual();
         }
-        if has_unusual_field && is_json {
+        let is_in_order = self.fit_calendar(if is_json { &json } else { &text }, is_json, later, named);
+        if self.fields.has_rivals && !is_in_order {
             self.assume(Assumption::Position(format!("field {}", self.fields.first())));
-        } else if let Some(leading) =
-            leading.filter(|_| self.position.as_ref().is_some_and(|position| position.is_assumed))
+        } else if let Some(leading) = leading
+            && self.position.as_ref().is_some_and(|position| position.is_assumed)
+            && !is_in_order
         {
             self.assume(Assumption::Position(leading.written.text.to_owned()));
         }
-        self.fit_calendar(if is_json { &json } else { &text }, is_json, later, named);
         self.others = self.judge_others(&lines);
+        self.is_shared = self.is_mostly_of_others(&lines);
         self
     }
 
@@ -140,13 +159,14 @@ impl Times {
         judged.map(|found| found.filter(|found| !is_id(found))).collect()
     }
 
+    /// Returns whether the times are in order.
     fn fit_calendar(
         &mut self,
         first: &[&str],
         is_json: bool,
         later: impl FnOnce() -> Vec<String>,
         named: Option<Date>,
-    ) {
+    ) -> bool {
         let form = first.iter().find_map(|record| Some(self.parse(&self.holder(record, is_json)?, is_json)?.form));
         self.first = form.map(|form| (form, is_json));
         let later =
@@ -159,6 +179,7 @@ impl Times {
                 sample.iter().find(|written| !written.form.orders().is_empty()).map(|written| written.text.to_owned());
         }
         self.cursor = self.calendar.start;
+        self.calendar.is_in_order(&sample)
     }
 
     /// Returns the part of `record` that has its time: the value of a field, or the line.
@@ -199,31 +220,62 @@ impl Times {
         }
     }
 
-    /// Returns the time of the next record in nanoseconds since the epoch.
-    pub(crate) fn find(&mut self, record: &str) -> Option<i64> {
+    fn is_mostly_of_others(&self, lines: &[Option<Found<'_>>]) -> bool {
+        let Some(position) = &self.position else { return false };
+        let (mut cursor, mut usual, mut others) = (self.cursor, 0, 0);
+        for found in lines.iter().flatten() {
+            if position.is_usual(found) {
+                usual += 1;
+            } else if position.is_further(found) && found.follows_name() {
+                others += usize::from(self.is_next(found, cursor));
+            } else {
+                continue;
+            }
+            self.calendar.resolve(&found.written, &mut cursor);
+        }
+        others > usual
+    }
+
+    /// Returns the time of the next line, if that may begin a record.
+    pub(crate) fn find(&mut self, record: &str) -> Option<LineTime> {
         if let Some(mut values) = self.fields.values(record) {
-            return values.find_map(|value| self.accept(&self.parse(&value, true)?, true));
+            return values.find_map(|value| self.resolve(&self.parse(&value, true)?, true));
         }
         let line = without_colours(record);
-        let found = self.in_text(&line, self.position.as_ref().is_some_and(|position| !position.begins_line()))?;
+        let found = self.in_line(&line)?;
         if !self.has_sample && self.position.is_none() && !found.written.is_weak {
             self.position = (found.is_clear() && found.begins_line()).then(|| Position::of(&found));
-        } else if !self.begins_record(&found) {
-            if (found.is_in_head() || self.is_in_position(&found)) && !is_trace_line(&line) {
-                self.assume(Assumption::IgnoredTimes);
-            }
+        } else if self.is_quoted(&found) || !self.begins_record(&found) {
             return None;
         }
-        let time = self.accept(&found.written, false);
-        if time.is_none() && self.has_sample {
-            self.assume(Assumption::IgnoredTimes);
+        self.resolve(&found.written, false)
+    }
+
+    /// Returns whether `record`, in which [`Self::find`] has found no time, looks as if it had one of its own.
+    pub(crate) fn may_have_time(&self, record: &str) -> bool {
+        if self.fields.values(record).is_some() {
+            let is_among_json = self.first.is_some_and(|(_, is_json)| is_json);
+            return is_among_json
+                && position::find(record, None, None, true).is_some_and(|found| !found.written.is_weak);
         }
-        time
+        let line = without_colours(record);
+        let Some(found) = self.in_line(&line) else { return false };
+        if found.is_early_clock() {
+            return true;
+        }
+        if self.is_quoted(&found) {
+            return found.is_in_head() && found.follows_name() && self.is_next(&found, self.cursor);
+        }
+        found.is_in_head() || self.is_in_position(&found)
+    }
+
+    fn in_line<'a>(&self, line: &'a str) -> Option<Found<'a>> {
+        self.in_text(line, self.position.as_ref().is_some_and(|position| !position.begins_line()))
     }
 
     fn in_text<'a>(&self, line: &'a str, looks_far: bool) -> Option<Found<'a>> {
         match self.has_own_field {
-            true => fields::in_logfmt(line, self.fields.first(), self.format.as_deref()).map(Found::named),
+            true => Some(Found::named(line, fields::in_logfmt(line, self.fields.first(), self.format.as_deref())?)),
             false => position::find(line, self.format.as_deref(), self.position.as_ref(), looks_far),
         }
     }
@@ -232,17 +284,35 @@ impl Times {
         self.has_own_field || self.position.as_ref().is_some_and(|position| position.matches(found))
     }
 
+    /// A message may quote any time, even the present one, as in a database's row. So where records begin with their time,
+    /// one further within a line is no record's, however well it fits.
+    fn is_quoted(&self, found: &Found<'_>) -> bool {
+        let Some(position) = self.position.as_ref().filter(|position| position.leads) else { return false };
+        // Nothing shows in advance whether other programs write to a pipe.
+        let applies = if self.has_sample { self.starts_records && !self.is_shared } else { !found.is_in_head() };
+        applies && !self.has_own_field && !self.has_firstline && position.is_further(found)
+    }
+
+    /// Returns whether `found` comes soon after the timestamp before `cursor`.
+    fn is_next(&self, found: &Found<'_>, mut cursor: Cursor) -> bool {
+        let Some(last) = cursor.last else { return false };
+        let time = self.calendar.resolve(&found.written, &mut cursor);
+        time.is_some_and(|time| (0..NEXT_NS_MAX).contains(&time.saturating_sub(last)))
+    }
+
     /// The less a timestamp is like those of the sample, the better its time has to fit.
     fn begins_record(&self, found: &Found<'_>) -> bool {
         if self.has_own_field || self.position.as_ref().is_some_and(|position| position.is_usual(found)) {
             return true;
         }
-        let Some(time) = self.calendar.resolve(&found.written, &mut { self.cursor }) else { return false };
+        if self.has_firstline && found.is_in_head() {
+            return true;
+        }
         if !found.is_clear() && !self.is_in_position(found) {
             let is_like = self.position.as_ref().is_some_and(|position| position.is_like(found));
-            return is_like
-                && self.cursor.last.is_some_and(|last| (0..NEXT_NS_MAX).contains(&time.saturating_sub(last)));
+            return is_like && self.is_next(found, self.cursor);
         }
+        let Some(time) = self.calendar.resolve(&found.written, &mut { self.cursor }) else { return false };
         let Some(last) = self.cursor.last else {
             // A banner may name the date of a build.
             return found.begins_line() || self.first.is_some() && (found.is_in_head() || self.is_in_position(found));
@@ -258,16 +328,22 @@ impl Times {
         }
     }
 
-    fn accept(&mut self, written: &Written<'_>, is_json: bool) -> Option<i64> {
-        let time = self.calendar.resolve(written, &mut self.cursor)?;
-        if self.first.is_none() && !written.form.has_year() {
-            self.assumptions.extend(self.calendar.assumed_year(time).map(Assumption::Year));
+    fn resolve(&self, written: &Written<'_>, is_json: bool) -> Option<LineTime> {
+        let mut cursor = self.cursor;
+        let nanos = self.calendar.resolve(written, &mut cursor)?;
+        Some(LineTime { nanos, cursor, form: written.form, is_json, has_zone: written.time.has_zone() })
+    }
+
+    /// Goes on from `time`, whose line has begun a record.
+    pub(crate) fn accept(&mut self, time: LineTime) {
+        self.cursor = time.cursor;
+        if self.first.is_none() && !time.form.has_year() {
+            self.assumptions.extend(self.calendar.assumed_year(time.nanos).map(Assumption::Year));
         }
-        self.first.get_or_insert((written.form, is_json));
-        if !written.time.has_zone() {
+        self.first.get_or_insert((time.form, time.is_json));
+        if !time.has_zone {
             self.assume(Assumption::Zone);
         }
-        Some(time)
     }
 
     pub(crate) fn assume(&mut self, assumption: Assumption) {
@@ -331,7 +407,7 @@ mod tests {
                 ..EntryOptions::default()
             };
             let mut times = Times::new(&options, 1_704_412_800_000_000_000);
-            assert_eq!(times.find(line).map(|nanos| nanos / 1_000_000 - 1_700_000_000_000), expect, "{line}");
+            assert_eq!(times.find(line).map(|time| time.nanos / 1_000_000 - 1_700_000_000_000), expect, "{line}");
         }
     }
 }

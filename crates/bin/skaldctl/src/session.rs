@@ -44,6 +44,8 @@ pub(crate) struct Session {
     pub(crate) stats: bool,
     /// The zone of printed times.
     pub(crate) zone: TimeZone,
+    /// True unless the user has named the zone.
+    pub(crate) is_zone_local: bool,
     /// Start of the program in nanoseconds since the epoch. All ranges of a run share this `now`.
     pub(crate) now: i64,
 }
@@ -72,6 +74,7 @@ impl Session {
             stdin: global.stdin,
             stats: global.stats,
             zone: zone(&global.timezone)?,
+            is_zone_local: global.timezone.eq_ignore_ascii_case("local"),
             now: now(),
         })
     }

@@ -61,6 +61,7 @@ pub(super) struct Calendar {
     first_year: Option<i16>,
     first_day: Date,
     has_half_days: bool,
+    has_zones: bool,
     is_descending: bool,
     pub(super) start: Cursor,
 }
@@ -75,6 +76,7 @@ impl Calendar {
             years_back: 0,
             first_year,
             has_half_days: true,
+            has_zones: true,
             is_descending: false,
             start: Cursor::default(),
         }
@@ -94,6 +96,9 @@ impl Calendar {
         let mut time = ordered(written, cursor)?;
         if let Some(is_afternoon) = written.is_afternoon.filter(|_| self.has_half_days && time.clock.hour() <= 12) {
             time.clock = time.clock.with().hour(time.clock.hour() % 12 + 12 * i8::from(is_afternoon)).build().ok()?;
+        }
+        if written.has_weak_zone && !self.has_zones {
+            time.offset = None;
         }
         if written.form == Form::NoDate {
             let days = cursor.days.advance(time.clock.hour().into(), 3, 23);
@@ -132,14 +137,15 @@ impl Calendar {
     pub(super) fn fit(&mut self, sample: &[Written<'_>], named: Option<Date>, assumed: &mut Vec<Assumption>) -> bool {
         let marked = sample.iter().filter(|written| written.is_afternoon.is_some()).count();
         self.has_half_days = marked * 2 > sample.len();
+        self.has_zones = sample.iter().filter(|written| written.time.has_zone()).count() * 2 >= sample.len();
         let is_settled = self.fit_order(sample, named, assumed);
-        let times = self.run(sample).0;
-        let steps: i64 = times.windows(2).map(|pair| pair[1].saturating_sub(pair[0]).signum()).sum();
-        self.is_descending = steps < -1;
+        self.is_descending = self.steps(sample).iter().sum::<i64>() < -1;
         match sample.first().map(|first| first.form) {
             Some(Form::NoDate) => {
                 self.fit_day(sample, named);
-                assumed.push(Assumption::Date(self.first_day));
+                if named != Some(self.first_day) {
+                    assumed.push(Assumption::Date(self.first_day));
+                }
             }
             Some(form) if !form.has_year() && self.first_year.is_none() => {
                 assumed.extend(self.fit_year(sample, named).map(Assumption::Year));
@@ -147,6 +153,18 @@ impl Calendar {
             _ => {}
         }
         is_settled
+    }
+
+    /// Returns whether three in four steps of the sample go in one direction, as the times of records do.
+    pub(super) fn is_in_order(&self, sample: &[Written<'_>]) -> bool {
+        let steps = self.steps(sample);
+        steps.len() > 1 && steps.iter().sum::<i64>().unsigned_abs() * 2 >= steps.len() as u64
+    }
+
+    /// Returns 1 for each step forward in time, and -1 for each step back.
+    fn steps(&self, sample: &[Written<'_>]) -> Vec<i64> {
+        let times = self.run(sample).0;
+        times.windows(2).map(|pair| pair[1].saturating_sub(pair[0]).signum()).filter(|step| *step != 0).collect()
     }
 
     fn run(&self, sample: &[Written<'_>]) -> (Vec<i64>, Cursor) {
@@ -187,6 +205,7 @@ impl Calendar {
     }
 
     /// Chooses the latest year in which the sample ends before the file's last change, and begins by the date in its name.
+    /// Returns the year, unless the name gives it.
     fn fit_year(&mut self, sample: &[Written<'_>], named: Option<Date>) -> Option<i16> {
         self.years_back = if self.is_descending { 0 } else { self.run(sample).1.years.count };
         let first = ordered(sample.first()?, &mut { self.start })?;
@@ -201,7 +220,8 @@ impl Calendar {
                 break;
             }
         }
-        self.first_year.or(Some(by_change))
+        let year = self.first_year.unwrap_or(by_change);
+        (by_name != Some(year)).then_some(year)
     }
 
     /// Chooses the date in the name, or the latest day on which the sample ends before the file's last change.

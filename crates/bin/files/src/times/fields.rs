@@ -29,6 +29,8 @@ pub(super) struct Fields {
     is_split: bool,
     /// The zone that the name of the first field states, or of the second if that has the time of day.
     zone: Option<String>,
+    /// True if no usual field has the time, and the first is one of several that may.
+    pub(super) has_rivals: bool,
 }
 
 impl Fields {
@@ -38,7 +40,12 @@ impl Fields {
 
     pub(super) fn of<'a>(paths: impl IntoIterator<Item = &'a str>) -> Self {
         let paths: Vec<String> = paths.into_iter().map(str::to_owned).collect();
-        Self { zone: paths.first().and_then(|path| column_zone::of_name(path)), paths, is_split: false }
+        Self {
+            zone: paths.first().and_then(|path| column_zone::of_name(path)),
+            paths,
+            is_split: false,
+            has_rivals: false,
+        }
     }
 
     pub(super) fn first(&self) -> &str {
@@ -92,7 +99,14 @@ impl Fields {
         };
         let is_split = chosen.len() == 2;
         let zone = chosen.iter().find_map(|path| column_zone::of_name(path));
-        Self { is_split, zone, ..Self::of(chosen.into_iter().chain(FIELDS.into_iter().take(CERTAIN_FIELDS))) }
+        let dated_fields = others.counts(records, is_dated).into_iter().filter(|count| count * 2 > records.len());
+        let has_rivals = dated_fields.count() > usize::from(!is_split);
+        Self {
+            is_split,
+            zone,
+            has_rivals,
+            ..Self::of(chosen.into_iter().chain(FIELDS.into_iter().take(CERTAIN_FIELDS)))
+        }
     }
 
     /// Counts for each field the records in which it has an accepted value.
@@ -114,7 +128,7 @@ impl Fields {
             collect("", &serde_json::from_str(record).unwrap_or_default(), format, &mut paths);
             paths[known..].sort_by_cached_key(|path| record.find(&format!("{}\"", last_name(path))));
         }
-        Self { paths, is_split: false, zone: None }
+        Self { paths, is_split: false, zone: None, has_rivals: false }
     }
 }
 

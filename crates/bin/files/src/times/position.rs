@@ -3,6 +3,7 @@
 use std::{borrow::Cow, ops::RangeInclusive, sync::LazyLock};
 
 use regex::Regex;
+use skald_model::level;
 use skald_timestamps::{CERTAIN_FIELDS, FIELDS, word_starts};
 
 use super::{
@@ -25,6 +26,7 @@ const LEVELS: [&str; 11] =
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Found<'a> {
     pub(super) written: Written<'a>,
+    line: &'a str,
     before: &'a str,
     /// The bracket, quote or `=` before it.
     sign: Option<char>,
@@ -35,7 +37,7 @@ pub(super) struct Found<'a> {
 }
 
 impl<'a> Found<'a> {
-    fn new(before: &'a str, mut written: Written<'a>) -> Self {
+    fn new(line: &'a str, before: &'a str, mut written: Written<'a>) -> Self {
         let sign = before.chars().next_back().filter(|sign| "[('\"=".contains(*sign));
         let words = before.split_whitespace().filter(|word| word.contains(char::is_alphanumeric)).count();
         // Squid and auditd write their Unix times in this way.
@@ -46,13 +48,13 @@ impl<'a> Found<'a> {
             written.is_weak = false;
         }
         written.is_weak |= is_within_name(before);
-        Self { written, before, sign, words, in_message: before.len() > NEAR_BYTES_MAX || is_message(before) }
+        Self { written, line, before, sign, words, in_message: before.len() > NEAR_BYTES_MAX || is_message(before) }
     }
 
     /// A time that a field's name identifies, wherever it stands.
-    pub(super) fn named(mut written: Written<'a>) -> Self {
+    pub(super) fn named(line: &'a str, mut written: Written<'a>) -> Self {
         written.is_weak = false;
-        Self { written, before: "", sign: Some('='), words: 1, in_message: false }
+        Self { written, line, before: "", sign: Some('='), words: 1, in_message: false }
     }
 
     /// Returns whether it looks like the time of a record, even without other lines like it.
@@ -67,6 +69,43 @@ impl<'a> Found<'a> {
     /// Returns whether it stands where most formats have their time.
     pub(super) fn is_in_head(&self) -> bool {
         self.is_clear() && (self.words <= 1 || self.sign == Some('['))
+    }
+
+    /// Returns whether it is the time of a record even though words precede it: only a level and tags in brackets do, or
+    /// it is written as in an access log, in logfmt or in JSON.
+    fn is_in_header(&self) -> bool {
+        static TAG: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\[[^\]]*\]|<[0-9]+>").expect("a constant pattern"));
+        let is_level = |word: &str| {
+            let name = word.split(|c: char| !c.is_alphanumeric()).find(|name| !name.is_empty());
+            name.is_none_or(|name| matches!(name.as_bytes(), [b'A'..=b'Z']) || level::named(name.as_bytes()).is_some())
+        };
+        let is_of_request =
+            self.sign == Some('[') && self.written.form == Form::YearLast && self.written.text.contains('/');
+        if self.is_pair() {
+            return ["level=", "lvl=", "severity=", "msg=", "message="].iter().any(|key| self.line.contains(key));
+        }
+        is_of_request
+            || self.before.starts_with("{\"")
+            || TAG.replace_all(self.before, "").split_whitespace().all(is_level)
+    }
+
+    /// True after `time=` or `time="`.
+    fn is_pair(&self) -> bool {
+        self.sign == Some('=') || self.before.ends_with("=\"")
+    }
+
+    /// Returns whether the text before it may name a program, unlike the numbers of a table's row.
+    pub(super) fn follows_name(&self) -> bool {
+        self.is_clear() && (self.is_pair() || self.before.contains(char::is_alphabetic))
+    }
+
+    /// Returns whether it is a time of day near the start of the line, as after a date in an unknown format.
+    pub(super) fn is_early_clock(&self) -> bool {
+        self.written.form == Form::NoDate && !self.in_message && !self.is_in_row() && self.words <= 2
+    }
+
+    fn is_in_row(&self) -> bool {
+        self.before.starts_with('|')
     }
 
     /// True after `# Time:`.
@@ -133,7 +172,7 @@ pub(super) fn find<'a>(
                 None => Written::parse(text),
             }?;
             end = start + written.text.len();
-            Some(Found::new(before, written))
+            Some(Found::new(line, before, written))
         })
     };
     let mut all = scan();
@@ -163,9 +202,8 @@ pub(super) fn find<'a>(
     // The other usual names, such as `date`, may be part of a message.
     let named = || FIELDS[..CERTAIN_FIELDS].iter().find_map(|name| fields::in_logfmt(line, name, format));
     let may_be_named = first.is_none_or(|first| !first.begins_line()) && line.contains('=');
-    better
-        .or_else(|| may_be_named.then(named)?.filter(|written| written.form != Form::NoDate).map(Found::named))
-        .or(first)
+    let named = || may_be_named.then(named)?.filter(|written| written.form != Form::NoDate);
+    better.or_else(|| Some(Found::named(line, named()?))).or(first)
 }
 
 /// The format and the position of the timestamps that begin a file's records.
@@ -180,6 +218,9 @@ pub(super) struct Position {
     in_message: bool,
     /// True if nothing but its frequency speaks for it.
     pub(super) is_assumed: bool,
+    /// True if the timestamp is the first thing in a record, or follows only its header.
+    pub(super) leads: bool,
+    is_in_row: bool,
 }
 
 impl Position {
@@ -194,6 +235,8 @@ impl Position {
             is_weak: written.is_weak,
             in_message,
             is_assumed,
+            leads: found.is_in_header(),
+            is_in_row: found.is_in_row(),
         }
     }
 
@@ -208,6 +251,14 @@ impl Position {
     /// Returns whether `found` stands exactly where the first timestamp does, or in the same brackets.
     pub(super) fn is_usual(&self, found: &Found<'_>) -> bool {
         self.is_like(found) && (found.words == self.first_words || self.sign == Some('[') && !found.written.is_weak)
+    }
+
+    /// Returns whether `found` stands further within its line than the time of a record would.
+    pub(super) fn is_further(&self, found: &Found<'_>) -> bool {
+        if found.is_in_row() && !self.is_in_row {
+            return true;
+        }
+        !(self.is_usual(found) || self.is_like(found) && self.sign.is_some() || found.is_in_header())
     }
 
     pub(super) fn is_like(&self, found: &Found<'_>) -> bool {

@@ -98,12 +98,14 @@ pub(super) struct Written<'a> {
     pub(super) is_afternoon: Option<bool>,
     /// True if other things look the same, such as an id or a duration.
     pub(super) is_weak: bool,
+    /// True if it ends with a `Z` that may also be the first word of the message, as in `Z axis is homed`.
+    pub(super) has_weak_zone: bool,
     pub(super) text: &'a str,
 }
 
 impl<'a> Written<'a> {
     fn new(form: Form, time: Time<'a>) -> Self {
-        Self { form, time, numbers: [0; 3], is_afternoon: None, is_weak: false, text: "" }
+        Self { form, time, numbers: [0; 3], is_afternoon: None, is_weak: false, has_weak_zone: false, text: "" }
     }
 
     pub(super) fn of_instant(form: Form, nanos: i64) -> Option<Self> {
@@ -179,7 +181,9 @@ impl<'a> Written<'a> {
     }
 
     fn ending(self, text: &'a str, rest: &str) -> Self {
-        Self { text: &text[..text.len() - rest.len()], ..self }
+        let text = &text[..text.len() - rest.len()];
+        let has_weak_zone = text.ends_with(" Z") && matches!(rest.as_bytes(), [b' ', b'a'..=b'z', ..]);
+        Self { text, has_weak_zone, ..self }
     }
 }
 

@@ -16,15 +16,18 @@ Times without a zone are read in the local one, or in that of --timezone, such a
 'timestamp [UTC]' overrides the option. In the hour that repeats when daylight saving time ends, lines keep their \
 order.
 
-Encodings: A line that is valid UTF-8 stays as it is. The other lines of a file share one encoding, which is guessed \
-from the first of them unless --encoding names it. A guess from a few words may be wrong, so the summary names it. \
---encoding takes the names of the WHATWG Encoding Standard. Bytes that cannot be decoded become U+FFFD, with a \
-warning. Runs of zero bytes, as after copytruncate, are removed.
+Encodings: A line that is valid UTF-8 stays as it is, and so do the valid characters of a line that is mostly UTF-8. \
+The other lines of a file share one encoding, which is guessed from the first of them unless --encoding names it. A \
+guess from a few words may be wrong, so the summary names it. --encoding takes the names of the WHATWG Encoding \
+Standard. Bytes that cannot be decoded become U+FFFD, with a warning. Runs of zero bytes, as after copytruncate, are \
+removed.
 
-Timestamps: Dates within messages are ignored. A plausible timestamp in another format is accepted at the start of a \
-line, since several programs may write to one file. A fraction and an offset may follow --time-format. A line \
-without a timestamp inherits the previous one, or is joined to the previous line with --multiline. With \
---parse-time, a single stream is not sent if its first 100 lines have no timestamp.
+Timestamps: Dates within messages are ignored. Several programs may write to one file, so a plausible timestamp in \
+another format is accepted at the start of a line, after a level or a tag in brackets, and in a line of logfmt or of \
+an access log. Elsewhere it starts a record only if most records have it there, or if the line matches --firstline. \
+A fraction and an offset may follow --time-format. A line without a timestamp inherits the previous one, or is \
+joined to the previous line with --multiline. With --parse-time, a single stream is not sent if its first 100 lines \
+have no timestamp.
 
 Incomplete dates: If the year is missing or the order of day and month is ambiguous, the first 8 MiB are examined. \
 The order must make all dates valid. If both do, an order is preferred if it puts no date in the future, yields the \

@@ -17,7 +17,9 @@ use std::{
 };
 
 use anyhow::{Result, anyhow, ensure};
-use skald_files::{Chunk, Entries, Entry, EntryOptions, Event, LeftOut, LogFile, Reader, Reason, Sources, Stop};
+use skald_files::{
+    Assumption, Chunk, Entries, Entry, EntryOptions, Event, LeftOut, LogFile, Reader, Reason, Sources, Stop,
+};
 use tokio::{
     sync::mpsc,
     time::{Instant, timeout_at},
@@ -34,7 +36,7 @@ use crate::{
 use preview::{Preview, zone_name};
 use pusher::Pusher;
 use streams::Streams;
-use summary::{LevelSample, Remark, Summary};
+use summary::{Remark, Summary};
 
 /// Maximum time that a line of a slow source waits for its batch to fill.
 const LINGER: Duration = Duration::from_secs(1);
@@ -111,7 +113,6 @@ struct Push<'a> {
     last_read: Instant,
     /// Those about the current file, beside its assumptions.
     remarks: Vec<Remark>,
-    levels: LevelSample,
     summary: Summary,
     /// The table of a dry run, which gets the entries in place of the server.
     preview: Option<Preview>,
@@ -141,7 +142,6 @@ impl<'a> Push<'a> {
             current: None,
             last_read: Instant::now(),
             remarks: Vec::new(),
-            levels: LevelSample::default(),
             summary: Summary::default(),
             preview: args.dry_run.then(Preview::default),
             has_entries: false,
@@ -182,9 +182,6 @@ impl<'a> Push<'a> {
     }
 
     async fn begin_file(&mut self, file: LogFile) -> Result<()> {
-        if file.is_verbatim && !file.formats.is_empty() {
-            self.pusher.note(&format!("{} is read as {}", file.name, file.formats.join(", ")));
-        }
         if let Some((previous, mut entries)) =
             self.current.take_if(|(previous, _)| previous.is_verbatim && file.is_verbatim)
         {
@@ -208,10 +205,10 @@ impl<'a> Push<'a> {
         let Some((file, entries)) = &mut self.current else { return Ok(()) };
         let was_intact = entries.first_garbled.is_none();
         chunk.iter().try_for_each(|line| entries.add(line, session::now()))?;
-        let garbled =
-            entries.first_garbled.filter(|_| was_intact).map(|line| Remark::garbled(line, entries.encoding()));
-        let has_lone_returns =
-            chunk.last().is_some_and(|line| !line.contains(&b'\n') && line.trim_ascii().contains(&b'\r'));
+        let garbled = entries.first_garbled.as_ref().filter(|_| was_intact);
+        let garbled = garbled.map(|place| Remark::garbled(place, entries.encoding()));
+        let has_lone_returns = file.is_plain_text()
+            && chunk.last().is_some_and(|line| !line.contains(&b'\n') && line.trim_ascii().contains(&b'\r'));
         self.remarks.extend(garbled.into_iter().chain(has_lone_returns.then(Remark::lone_returns)));
         // A pipe may never end.
         if file.modified.is_none() && file.is_named {
@@ -226,7 +223,6 @@ impl<'a> Push<'a> {
 
     async fn send(&mut self, entries: Vec<Entry>) -> Result<()> {
         self.has_entries |= !entries.is_empty();
-        self.levels.add(&entries);
         if let Some(preview) = &mut self.preview {
             preview.count(&entries);
             self.pusher.show_read_bytes();
@@ -256,9 +252,12 @@ impl<'a> Push<'a> {
         let Some((file, mut entries)) = self.current.take() else { return Ok(()) };
         self.send(entries.take_all()).await?;
         entries.check_times()?;
-        if entries.undated > 0 && file.is_verbatim {
-            self.pusher
-                .warn(&format!("{} stated no time, and got that of a neighbour", counted(entries.undated, "line")));
+        // With `--multiline`, only a header has no time.
+        if entries.undated > 0 && file.is_verbatim && !self.args.multiline {
+            let lines = counted(entries.undated, "line");
+            self.pusher.warn(&format!(
+                "{lines} got the time of a neighbour, since none is recognised; see --multiline and --time-format"
+            ));
         }
         self.report(&file, &entries);
         Ok(())
@@ -267,12 +266,13 @@ impl<'a> Push<'a> {
     /// Adds a file that is read to the summary, or to the table.
     fn report(&mut self, file: &LogFile, entries: &Entries) {
         let (mut remarks, zone) = (std::mem::take(&mut self.remarks), &self.session.zone);
-        remarks.extend(std::mem::take(&mut self.levels).remark().filter(|_| !file.is_verbatim));
         if let Some(preview) = &mut self.preview {
             return preview.end_file(&file.name, entries, &remarks, zone);
         }
-        remarks.extend(entries.assumptions().iter().map(|assumption| Remark::assumed(assumption, zone_name(zone))));
-        remarks.iter().for_each(|remark| self.summary.add(&file.name, remark));
+        let mut assumptions = entries.assumptions();
+        assumptions.retain(|assumption| *assumption != Assumption::Zone || self.session.is_zone_local);
+        remarks.extend(assumptions.iter().map(|assumption| Remark::assumed(assumption, zone_name(zone))));
+        self.summary.add(&file.name, &remarks);
     }
 
     fn finish(self, tenant: Option<&str>) -> Result<()> {

@@ -75,9 +75,9 @@ async fn input_formats_are_detected() {
     let zipped = zstd::encode_all(&utf16[..], 1).unwrap();
     // Input, exit status, pushed lines, start of stderr.
     let cases: [(&[u8], i32, &[&str], &str); 4] = [
-        (b"\xef\xbb\xbf1\n2", 0, &["1", "2"], "stdin is read as UTF-8 with a byte order mark\nsent 2 lines"),
-        (&utf16, 0, &["1", "zwölf"], "stdin is read as UTF-16, big endian\nsent 2 lines"),
-        (&zipped, 0, &["1", "zwölf"], "stdin is read as zstd, UTF-16, big endian\nsent 2 lines"),
+        (b"\xef\xbb\xbf1\n2", 0, &["1", "2"], "sent 2 lines"),
+        (&utf16, 0, &["1", "zwölf"], "sent 2 lines"),
+        (&zipped, 0, &["1", "zwölf"], "sent 2 lines"),
         (
             b"\x04\x22\x4d\x18",
             1,
@@ -176,7 +176,7 @@ async fn code_pages_times_and_stack_traces() {
     let cases: [(&str, &[u8], i32, &[&str], &str); 10] = [
         ("--encoding=1252", b"K\xf6ln\r\n", 0, &["Köln"], "sent 1"),
         ("--encoding=cp936", b"\xd6\xa7\xb8\xb6", 0, &["支付"], "sent 1"),
-        ("--encoding=1252", "\u{feff}Köln".as_bytes(), 0, &["Köln"], "byte order mark"),
+        ("--encoding=1252", "\u{feff}Köln".as_bytes(), 0, &["Köln"], "sent 1"),
         ("--encoding=gbk", b"a\xff", 0, &["a\u{fffd}"], "line 1 is not GBK"),
         ("--encoding=cp850", b"", 2, &[], "iconv -f cp850"),
         ("--encoding=utf-8", b"a\nb \xff", 0, &["a", "b \u{fffd}"], "line 2 is not UTF-8"),
@@ -235,6 +235,38 @@ async fn a_folder_has_a_stream_for_each_log_and_is_sent_alike_again() {
 }
 
 #[tokio::test]
+async fn only_a_doubt_gets_a_note() {
+    let zoned = "2024-01-01T10:00:00Z a client has connected\n".repeat(20);
+    let joined = "-- header\n2024-01-01T10:00:00Z ERROR no\nSELECT 1\n  2024-01-01 10:00:00 again\n";
+    let (local, dotted) = ("2024-01-01 10:00:00 a\n", "2024.31.01 10:00:00Z a\n");
+    let format = ["--time-format", "%Y.%d.%m %H:%M:%S"];
+    // Files, options, start of stderr.
+    let cases: [(&[(&str, &[u8])], &[&str], &str); 12] = [
+        (&[("a", zoned.as_bytes()), ("b", joined.as_bytes())], &[], "sent"),
+        (&[("a", zoned.as_bytes()), ("a.1", zoned.as_bytes()), ("empty", b""), ("x", b"x")], &["--exclude=x"], "sent"),
+        (&[("a.csv", "time,text\n2024-01-01T10:00:00Z,\u{fffd}\n".as_bytes())], &[], "sent"),
+        (&[("a", b"2024-01-01T10:00:00Z stdout F 1%\r2%\n")], &[], "sent"),
+        (&[("a", b"2024-01-01T10:00:00Z \x1b$ is no kanji\n")], &[], "sent"),
+        (&[("a", local.as_bytes())], &["--timezone=Asia/Seoul"], "sent"),
+        (&[("a", local.as_bytes())], &[], "time zone assumed"),
+        (&[("a", zoned.as_bytes()), ("b", dotted.as_bytes())], &format, "sent"),
+        (&[("a", zoned.as_bytes())], &format, "--time-format or --time-field does not match"),
+        (&[("a", zoned.as_bytes()), (".b", b"b")], &[], "hidden, and left out"),
+        (&[("a", b"2024-01-01T10:00:00Z a\n10:00:01 b\n")], &[], "some lines look like records"),
+        (&[("a.csv", b"time,text\n2024-01-01T10:00:00Z,Jos\xc3\xa9 M\xc3\n")], &[], "warning: invalid bytes"),
+    ];
+    for (files, options, start) in cases {
+        let folder = tempfile::tempdir().unwrap();
+        for (name, bytes) in files {
+            std::fs::write(folder.path().join(name), bytes).unwrap();
+        }
+        let server = Server::start([(204, "")]).await;
+        let run = server.run(&[&["push", folder.path().to_str().unwrap()][..], options].concat(), b"").await;
+        assert!(run.code == Some(0) && run.stderr.starts_with(start), "{files:?}: {}", run.stderr);
+    }
+}
+
+#[tokio::test]
 async fn a_dry_run_shows_the_decisions_and_a_push_sums_them_up() {
     let folder = tempfile::tempdir().unwrap();
     let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
@@ -252,7 +284,7 @@ async fn a_dry_run_shows_the_decisions_and_a_push_sums_them_up() {
     let row = Vec::from_iter(run.stdout.lines().nth(1).unwrap().split_whitespace().skip(1)).join(" ");
     assert_eq!(row, "a UTF-8 year-month-day Asia/Seoul 2024-01-01 10:00:00 2024-01-01 10:00:07 2 -");
 
-    for (excluded, code, part) in [("none", 1, "choose --time-format '%m/%d/%Y"), ("unc*", 0, "100 empty, 1 excluded")]
+    for (excluded, code, part) in [("none", 1, "choose --time-format '%m/%d/%Y"), ("unc*", 0, "no time is recognised")]
     {
         let run = server.run(&["push", "--exclude", excluded, path], b"").await;
         assert!(run.code == Some(code) && run.stderr.lines().count() <= 8, "{run:?}");

@@ -1,8 +1,10 @@
 //! The remarks at the end of a push: one line for each kind, however many files it concerns.
+//!
+//! A needless remark hides the others, so each says what the user can do.
 
-use std::{collections::BTreeMap, ops::RangeInclusive};
+use std::collections::BTreeMap;
 
-use skald_files::{Assumption, Entry, LeftOut, Reason};
+use skald_files::{Assumption, LeftOut, Reason};
 
 use crate::table::counted;
 
@@ -13,6 +15,8 @@ const UNREADABLE_MAX: usize = 3;
 /// Longer names are shown by their end.
 const NAME_CHARACTERS_MAX: usize = 40;
 
+const UNUSED_OPTION: &str = "--time-format or --time-field does not match";
+
 /// Something to say about a file.
 pub(super) struct Remark {
     /// Warnings are printed even with `--quiet`.
@@ -20,66 +24,62 @@ pub(super) struct Remark {
     /// The part that is the same for all files of this kind.
     kind: &'static str,
     detail: Option<String>,
-    advice: Option<&'static str>,
+    advice: &'static str,
 }
 
 impl Remark {
     /// `zone` is that of the options.
     pub(super) fn assumed(assumption: &Assumption, zone: &str) -> Self {
-        const TIME: Option<&str> = Some("see --time-format and --time-field");
+        const TIME: &str = "see --time-format and --time-field";
         let (kind, detail, advice) = match assumption {
-            Assumption::Encoding(name) => ("encoding detected", Some((*name).to_owned()), Some("see --encoding")),
-            Assumption::Zone => ("time zone assumed", Some(zone.to_owned()), Some("see --timezone")),
-            Assumption::Year(year) => ("year assumed", Some(year.to_string()), Some("see --year")),
-            Assumption::Date(date) => {
-                ("date assumed", Some(date.to_string()), Some("a date in the file's name sets it"))
-            }
-            Assumption::Order(order) => {
-                ("order of the date assumed", Some((*order).to_owned()), Some("see --time-format"))
-            }
+            Assumption::Encoding(name) => ("encoding detected", Some((*name).to_owned()), "see --encoding"),
+            Assumption::Zone => ("time zone assumed", Some(zone.to_owned()), "see --timezone"),
+            Assumption::Year(year) => ("year assumed", Some(year.to_string()), "see --year"),
+            Assumption::Date(date) => ("date assumed", Some(date.to_string()), "a date in the file's name sets it"),
+            Assumption::Order(order) => ("order of the date assumed", Some((*order).to_owned()), "see --time-format"),
             Assumption::Position(place) => ("timestamp assumed", Some(place.clone()), TIME),
-            Assumption::UnusedOption => ("--time-format or --time-field does not match", None, None),
+            Assumption::UnusedOption => (UNUSED_OPTION, None, "correct it, or leave it out"),
             Assumption::UnusedTimes => {
-                ("lines get the current time in place of their own", None, Some("--parse-time keeps their own"))
+                ("lines get the current time in place of their own", None, "--parse-time keeps their own")
             }
             Assumption::NoTimes => ("no time is recognised, so lines get that of the last change", None, TIME),
-            Assumption::FewTimes => {
-                ("most lines have no time, and get that of a neighbour", None, Some("see --firstline"))
-            }
-            Assumption::IgnoredTimes => ("some timestamps do not fit the others, and are taken for text", None, None),
-            Assumption::BorrowedTime(line) => {
-                ("some lines have no time, and get the time of a neighbour", Some(format!("line {line}")), None)
+            Assumption::FewTimes => (
+                "no time is recognised in most lines, so they get that of a neighbour",
+                None,
+                "see --time-format, --time-field and --firstline",
+            ),
+            Assumption::IgnoredTime(place) => {
+                ("some timestamps do not fit the others, and are not used", Some(place.clone()), TIME)
             }
             Assumption::JoinedLine(line) => (
-                "some lines are taken to continue the line before",
+                "some lines look like records, but are joined to the line before",
                 Some(format!("line {line}")),
-                Some("see --firstline"),
+                "see --firstline",
             ),
             Assumption::Rotation => {
-                ("rotation assumed from the name", None, Some("a pipe cannot be checked, so push a file"))
+                ("rotation assumed from the name", None, "a pipe cannot be checked, so push a file")
             }
-            Assumption::SideBySide => ("named as a rotation, but kept apart since the times overlap", None, None),
         };
         Self { is_warning: false, kind, detail, advice }
     }
 
-    pub(super) fn garbled(line: u64, encoding: &str) -> Self {
-        let detail = Some(format!("line {line} is not {encoding}"));
-        Self { is_warning: true, kind: "invalid bytes are sent as U+FFFD", detail, advice: Some("see --encoding") }
+    pub(super) fn garbled(place: &str, encoding: &str) -> Self {
+        let detail = Some(format!("{place} is not {encoding}"));
+        Self { is_warning: true, kind: "invalid bytes are sent as U+FFFD", detail, advice: "see --encoding" }
     }
 
     pub(super) fn lone_returns() -> Self {
-        let advice = Some(r"convert them with tr '\r' '\n'");
+        let advice = r"convert them with tr '\r' '\n'";
         Self { is_warning: true, kind: "lines that end with CR alone are sent as one", detail: None, advice }
     }
 
     pub(super) fn unfinished() -> Self {
-        Self {
-            is_warning: false,
-            kind: "the last record is still being written, and left for the next push",
-            detail: None,
-            advice: None,
-        }
+        let kind = "the last record may still be written, and is left out";
+        Self { is_warning: false, kind, detail: None, advice: "push again later" }
+    }
+
+    fn hidden() -> Self {
+        Self { is_warning: false, kind: "hidden, and left out", detail: None, advice: "name one to push it" }
     }
 
     /// The remark without the file and the advice.
@@ -89,42 +89,11 @@ impl Remark {
 
     /// The remark on its own, without the file.
     pub(super) fn full(&self) -> String {
-        self.brief() + &self.advice()
+        format!("{}; {}", self.brief(), self.advice)
     }
 
     fn detail(&self) -> String {
         self.detail.as_ref().map(|detail| format!(" ({detail})")).unwrap_or_default()
-    }
-
-    fn advice(&self) -> String {
-        self.advice.map(|advice| format!("; {advice}")).unwrap_or_default()
-    }
-}
-
-/// The first entries of a file, which show whether a search by level would miss it.
-#[derive(Default)]
-pub(super) struct LevelSample {
-    entries: usize,
-    without_level: usize,
-}
-
-impl LevelSample {
-    /// Fewer entries than the first number say little.
-    const ENTRIES: RangeInclusive<usize> = 10..=500;
-
-    pub(super) fn add(&mut self, entries: &[Entry]) {
-        for entry in entries.iter().take(Self::ENTRIES.end() - self.entries) {
-            self.entries += 1;
-            // An access log has a status in place of a level.
-            let lacks_level = !skald_distributor::has_level(entry.text.as_bytes()) && !entry.text.contains(" HTTP/");
-            self.without_level += usize::from(lacks_level);
-        }
-    }
-
-    pub(super) fn remark(self) -> Option<Remark> {
-        let (kind, advice) = ("no level is recognised in most lines", Some("a search by level misses them"));
-        let is_lacking = Self::ENTRIES.contains(&self.entries) && 2 * self.without_level > self.entries;
-        is_lacking.then_some(Remark { is_warning: false, kind, detail: None, advice })
     }
 }
 
@@ -132,7 +101,7 @@ impl LevelSample {
 struct Group {
     files: usize,
     examples: Vec<String>,
-    advice: String,
+    advice: &'static str,
 }
 
 impl Group {
@@ -154,23 +123,27 @@ pub(super) struct Summary {
     remarks: BTreeMap<(bool, &'static str), Group>,
     /// By whether they are failures, and by kind.
     left_out: BTreeMap<(bool, &'static str), Group>,
-    /// The numbers of files that nobody will miss, by kind.
-    skipped: BTreeMap<&'static str, u64>,
+    /// The number of files that are read.
+    files: usize,
 }
 
 impl Summary {
-    pub(super) fn add(&mut self, file: &str, remark: &Remark) {
+    /// Adds a file that is read.
+    pub(super) fn add(&mut self, file: &str, remarks: &[Remark]) {
+        self.files += 1;
+        remarks.iter().for_each(|remark| self.add_remark(file, remark));
+    }
+
+    fn add_remark(&mut self, file: &str, remark: &Remark) {
         let group = self.remarks.entry((remark.is_warning, remark.kind)).or_default();
         group.add(shortened(file) + &remark.detail(), EXAMPLES_MAX);
-        group.advice = remark.advice();
+        group.advice = remark.advice;
     }
 
     pub(super) fn leave_out(&mut self, file: &LeftOut) {
-        let mut skip = |kind| *self.skipped.entry(kind).or_default() += 1;
         let (kind, examples_max) = match file.reason {
-            Reason::Empty => return skip("empty"),
-            Reason::Hidden => return skip("hidden"),
-            Reason::Excluded => return skip("excluded"),
+            Reason::Empty | Reason::Excluded => return,
+            Reason::Hidden => return self.add_remark(&file.name, &Remark::hidden()),
             Reason::NoLog(sentence) => (sentence, 1),
             Reason::HiddenMember => ("hidden", 1),
             Reason::AmbiguousDate(_) => ("date", 1),
@@ -187,13 +160,13 @@ impl Summary {
     /// Returns the lines, each with whether it is a warning. The most important come last.
     pub(super) fn lines(&self) -> Vec<(bool, String)> {
         let mut lines = Vec::new();
-        if !self.skipped.is_empty() {
-            let counts = Vec::from_iter(self.skipped.iter().map(|(kind, count)| format!("{count} {kind}")));
-            lines.push((false, format!("left out: {}", counts.join(", "))));
-        }
         for ((is_warning, kind), group) in &self.remarks {
+            // The option may be meant for only some of the files.
+            if *kind == UNUSED_OPTION && group.files < self.files {
+                continue;
+            }
             let others = group.others().map(|others| format!(" and {others}")).unwrap_or_default();
-            lines.push((*is_warning, format!("{kind}: {}{others}{}", group.examples.join(", "), group.advice)));
+            lines.push((*is_warning, format!("{kind}: {}{others}; {}", group.examples.join(", "), group.advice)));
         }
         for group in self.left_out.values() {
             lines.extend(group.examples.iter().map(|example| (true, example.clone())));
