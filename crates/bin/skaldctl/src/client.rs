@@ -39,6 +39,16 @@ const ERROR_TEXT_BYTES_MAX: usize = 4 * 1024;
 
 const PUSH_PATH: &str = "loki/api/v1/push";
 
+/// The operators' routes, and the component that answers each. A gateway may not route them.
+const OPERATOR_ROUTES: [(&str, &str); 6] = [
+    ("/tenants/usage", "a query frontend"),
+    ("/tenants/refusals", "a query frontend"),
+    ("/compactor/retention", "a compactor"),
+    ("/compactor/run", "a compactor"),
+    ("/compactor/rewrite", "a compactor"),
+    ("/ring", "any process"),
+];
+
 const STILL_OPTIMIZED: &str = "warning: the server did not confirm --no-optimizations, so it may have used them. \
                                The option needs Skald 1.1.1 or newer, and applies only to queries of stored lines";
 
@@ -68,18 +78,30 @@ pub(crate) struct ServerError {
     pub(crate) code: ErrorCode,
     /// The body, truncated.
     pub(crate) text: String,
+    /// The path of the request.
+    path: String,
 }
 
 impl fmt::Display for ServerError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the server answered {}", self.status)?;
-        if !self.text.is_empty() {
+        let is_not_found = self.status == StatusCode::NOT_FOUND;
+        // A proxy's page for 404 says no more than the status.
+        let is_page = is_not_found && self.text.starts_with('<');
+        if !self.text.is_empty() && !is_page {
             write!(f, ": {}", self.text)?;
         }
         match self.code {
             ErrorCode::TenantRequired => f.write_str(" (name the tenant with --org-id)"),
             ErrorCode::LoginRequired => f.write_str(" (see `skaldctl login`)"),
-            _ if self.status == StatusCode::NOT_FOUND => f.write_str(" (does the address name a server of this API?)"),
+            _ if is_not_found => match OPERATOR_ROUTES.iter().find(|(route, _)| self.path.ends_with(route)) {
+                Some((_, component)) => write!(
+                    f,
+                    " (point --addr at {component}; the chart's gateway routes {} only with closed.enabled)",
+                    self.path
+                ),
+                None => f.write_str(" (does the address name a server of this API?)"),
+            },
             _ if self.status.is_redirection() => f.write_str(" (a redirect, perhaps to a login page)"),
             _ => Ok(()),
         }
@@ -345,8 +367,9 @@ pub(crate) async fn error_for_status(response: Response) -> anyhow::Result<Respo
         return Ok(response);
     }
     let name = response.headers().get(ErrorCode::HEADER).and_then(|name| name.to_str().ok()).unwrap_or("").to_owned();
+    let path = response.url().path().to_owned();
     let text = excerpt(&response.bytes().await.unwrap_or_default());
-    Err(ServerError { status, code: ErrorCode::received(&name, status.as_u16(), &text), text }.into())
+    Err(ServerError { status, code: ErrorCode::received(&name, status.as_u16(), &text), text, path }.into())
 }
 
 fn excerpt(body: &[u8]) -> String {
@@ -367,6 +390,25 @@ fn query_string(params: &Params<'_>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_missing_route_for_operators_names_its_component() {
+        let message = |path: &str, text: &str| {
+            let (status, code) = (StatusCode::NOT_FOUND, ErrorCode::received("", 404, text));
+            ServerError { status, code, text: text.to_owned(), path: path.to_owned() }.to_string()
+        };
+        assert_eq!(
+            message("/tenants/usage", "<html><h1>404 Not Found</h1></html>"),
+            "the server answered 404 Not Found (point --addr at a query frontend; the chart's gateway routes \
+             /tenants/usage only with closed.enabled)"
+        );
+        assert!(message("/prefix/compactor/run", "").contains("at a compactor;"));
+        assert!(message("/compactor/ring", "").contains("at any process;"));
+        assert_eq!(
+            message("/loki/api/v1/labels", "no route"),
+            "the server answered 404 Not Found: no route (does the address name a server of this API?)"
+        );
+    }
 
     #[test]
     fn parameters_are_encoded() {
