@@ -27,6 +27,32 @@ alloy:
       }
       loki.source.kubernetes "pods" {
         targets    = discovery.relabel.pods.output
+        forward_to = [loki.process.traces.receiver]
+      }
+      // Joins the stack traces of Java, Python and Go. The Kubernetes API does not tell stdout from stderr.
+      loki.process "traces" {
+        stage.replace {
+          expression = `(\r?\n)\z`
+        }
+        // `firstline` cannot negate a pattern, so the lines that continue a trace get a mark.
+        stage.replace {
+          expression = `^()(?:$|\t| {4}| +(?:at |[A-Z][a-z]+: )|  (?:File "|\[Previous line|[|+])|Caused by: |During handling of the above|The above exception was|\[signal |goroutine \d+ .*\]:$|runtime stack:$|created by \S+\.|\.\.\..* frames elided|[\w./-]+\S*\((?:(?:0x|\{|\.\.\.|_).*)?\)$|[A-Z]\w*(?:Error|Exception)(?:: |$))`
+          replace    = "\u001f"
+        }
+        stage.multiline {
+          firstline     = `^[^\x1f]`
+          max_wait_time = "1s"
+          max_lines     = 1100
+        }
+        stage.replace {
+          expression = `(?m)^(\x1f)`
+        }
+        // Skald refuses lines above 1 MB.
+        stage.truncate {
+          rule {
+            limit = "900KiB"
+          }
+        }
         forward_to = [loki.write.skald.receiver]
       }
       loki.write "skald" {

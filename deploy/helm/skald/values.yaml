@@ -36,6 +36,9 @@ image:
 config: {}
 # -- Runtime configuration: per-tenant limits, as under `overrides` in `config/overrides.yaml`. Changes need no restart.
 overrides: {}
+# -- Limits of all tenants, as under `defaults` in that file. They take precedence over `config.limits_config`, and
+# changes need no restart. Skald 1.3 rejects them.
+defaultLimits: {}
 # -- Alerting and recording rules, as `{TENANT: {FILE: content}}`. The content is a rule file, as text or as YAML.
 rules: {}
 # -- Your own ConfigMaps of rule files, as `{TENANT: [NAME]}`. Whoever can write one can read that tenant's lines.
@@ -281,12 +284,16 @@ collector:
   # through `hostPath` volumes, which the Pod Security levels `restricted` and `baseline` forbid.
   enabled: false
   image: docker.io/otel/opentelemetry-collector-k8s:0.165.0
-  # -- Tenant that receives the pod logs, if `authEnabled` is true.
+  # -- Tenant that receives the logs of all namespaces that `tenants` does not list, if `authEnabled` is true.
   tenant: kubernetes
-  # -- Secret whose key `token` holds the token of a user with the `push` permission. Required once `closed.enabled`
-  # enforces authentication.
+  # -- Namespaces by tenant, as `{TENANT: [NAMESPACE]}`. Each tenant has its own queue of 1 GiB on every node. See
+  # `docs/teams.md`.
+  tenants: {}
+  # -- Secret whose key `token` holds the token of a user with the `push` permission for all these tenants. Required once
+  # `closed.enabled` enforces authentication.
   tokenSecret: ""
-  # -- Configuration of the collector, merged over `files/collector.yaml`.
+  # -- Configuration of the collector, merged over `files/collector.yaml`. Each of `tenants` gets a copy of the result,
+  # under the names `file_log/TENANT`, `otlp_http/TENANT` and `logs/TENANT`.
   config: {}
   nodeSelector: {kubernetes.io/os: linux}
   tolerations: [{operator: Exists}]
@@ -294,13 +301,14 @@ collector:
   resources: {requests: {cpu: 50m, memory: 128Mi}, limits: {memory: 512Mi}}
 
 dataSource:
-  # -- Provisions a Grafana data source of type Loki for `collector.tenant`, as a ConfigMap that Grafana's sidecar
-  # loads.
+  # -- Provisions Grafana data sources of type Loki for `collector.tenant` and each of `collector.tenants`, as a
+  # ConfigMap that Grafana's sidecar loads.
   enabled: false
   labels: {grafana_datasource: "1"}
   # -- UID of the Tempo data source to which trace IDs link. If empty, there are no such links.
   tempoUid: tempo
-  # -- Settings that are merged over the data source, for example to add credentials.
+  # -- Settings that are merged over each data source, for example to add credentials. `name`, `uid` and `isDefault`
+  # apply only to the one for `collector.tenant`.
   config: {}
 
 gateway:

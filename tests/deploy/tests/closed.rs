@@ -3,6 +3,7 @@
 use std::{fs, path::Path, process::Command, time::Duration};
 
 use anyhow::{Context, Result, ensure};
+use reqwest::{Method, Url};
 use serde_json::{Value, json};
 use skald_deploy_tests::{
     chart::{find, render},
@@ -128,11 +129,46 @@ async fn the_closed_chart_runs_and_follows_a_new_certificate() -> Result<()> {
     ensure!(client("grafana")?.tail(r#"{app="a"}"#, lines[0].timestamp).await?.next().await? == lines, "the tail");
     ensure!(gateway.export(&access("nobody"), None, "t", "closed").await? == "16", "an export without a login");
     ensure!(gateway.export(&access("agent"), None, "t", "closed").await? == "0", "an export of the agent");
+    operators_work_through_the_gateway(&gateway.url, &access("admin"), &access("grafana")).await?;
 
     // Rotate the authority. The request succeeds only after both nginx and the server have reloaded it.
     fs::remove_file(here.join("ca.key"))?;
     secrets(&here, &names)?;
     answered("admin", &format!("{}/status", gateway.url)).await
+}
+
+/// Every link of `/status` and every route of `skaldctl` works for an operator, and none of the latter for another user.
+async fn operators_work_through_the_gateway(url: &str, operator: &Access, reader: &Access) -> Result<()> {
+    let (operator, reader) = (operator.http()?.build()?, reader.http()?.build()?);
+    let page = operator.get(format!("{url}/status")).header("accept", "text/html").send().await?.text().await?;
+    let links = page.split("<a href=\"").skip(1).filter_map(|rest| Some(rest.split_once('"')?.0));
+    let links = Vec::from_iter(links.filter(|link| !link.contains("://")));
+    ensure!(links.len() >= 10, "{page}");
+    for link in links {
+        let status = operator.get(Url::parse(url)?.join(link)?).send().await?.status();
+        ensure!(status == 200, "{link}: {status}");
+    }
+    for (method, path, expected) in [
+        (Method::GET, "/tenants/usage", [200, 403]),
+        (Method::GET, "/tenants/refusals", [200, 403]),
+        (Method::GET, "/compactor/retention", [200, 403]),
+        (Method::GET, "/compactor/rewrite", [200, 403]),
+        (Method::POST, "/compactor/run", [200, 403]),
+        (Method::GET, "/compactor/ring", [200, 403]),
+        // Skald misses the member to forget.
+        (Method::POST, "/ring", [400, 403]),
+        // These would change whichever process the request reaches.
+        (Method::POST, "/queries", [405, 405]),
+        (Method::POST, "/log_level", [405, 405]),
+        (Method::POST, "/flush", [404, 404]),
+        (Method::POST, "/ingester/shutdown", [404, 404]),
+    ] {
+        for (client, expected) in [&operator, &reader].into_iter().zip(expected) {
+            let response = client.request(method.clone(), format!("{url}{path}")).body("").send().await?;
+            ensure!(response.status() == expected, "{method} {path}: {response:?}");
+        }
+    }
+    Ok(())
 }
 
 #[test]

@@ -43,6 +43,7 @@ fn examples_print_what_their_pages_show() -> Result<()> {
         "metrics",
         "backup-and-repair",
         "minikube",
+        "teams",
         "tempo-and-mimir",
         "production-s3",
         "migrating-from-loki",
@@ -69,6 +70,9 @@ fn only_commands_that_cannot_run_do_not() -> Result<()> {
 #[test]
 fn installations_render() -> Result<()> {
     let mut found = 0;
+    let teams = tempfile::NamedTempFile::new()?;
+    std::fs::write(&teams, crate::teams::values()?)?;
+    let teams = teams.path().to_str().context("a path")?;
     for (page, block) in blocks()? {
         for command in pages::commands(&block.text) {
             let Some(rest) = command.strip_prefix("helm install ").or_else(|| command.strip_prefix("helm upgrade "))
@@ -84,7 +88,11 @@ fn installations_render() -> Result<()> {
             // Readers must install a copy of the production values, because the sample's zones are not theirs.
             let sample = format!("{CHART}/values-production-s3.yaml");
             ensure!(!command.contains(&sample), "{page} drops the reader's zones: {command}");
-            all.extend(words.into_iter().map(|word| if word == "production.yaml" { &sample } else { word }));
+            all.extend(words.into_iter().map(|word| match word {
+                "production.yaml" => sample.as_str(),
+                "teams.yaml" => teams,
+                _ => word,
+            }));
             tools::helm(&all).with_context(|| format!("{page}: {command}"))?;
             found += 1;
         }

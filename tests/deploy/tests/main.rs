@@ -17,6 +17,7 @@
 //! - `sources`: Services, Ingress and network policies for OTLP over gRPC, syslog and Kafka.
 //! - `sizes`: the limits, zones and resource requests of the production sizes.
 //! - `store`: the shared volume, and the S3 servers that replace it.
+//! - `teams`: tenants by namespace, their data sources and limits, and the routes for operators.
 //! - `upgrade`: changes to an existing cluster that the chart rejects.
 
 mod admission;
@@ -39,4 +40,5 @@ mod running;
 mod sizes;
 mod sources;
 mod store;
+mod teams;
 mod upgrade;

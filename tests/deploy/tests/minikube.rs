@@ -8,8 +8,6 @@ use serde_json::Value;
 use skald_deploy_tests::read;
 use skald_limits::Limits;
 
-use crate::platform::example;
-
 #[test]
 fn each_container_is_a_service_with_alloy() -> Result<()> {
     let values = read("deploy/minikube/alloy.yaml")?;
@@ -27,11 +25,25 @@ fn each_container_is_a_service_with_alloy() -> Result<()> {
 /// Its chart removes `db` unless it has storage.
 #[test]
 fn fluent_bit_keeps_its_position() -> Result<()> {
-    let values: Value = yaml_serde::from_str(&example("docs/minikube.md", "Send logs")?)?;
+    let values: Value = yaml_serde::from_str(&read("deploy/minikube/fluent-bit.yaml")?)?;
     let input = &values["config"]["pipeline"]["inputs"][0];
     let db = input["db"].as_str().context("no db")?;
     ensure!(db.starts_with("${STORAGE_PATH}/") && values["storage"]["enabled"] == true, "{values}");
     ensure!(input["storage.type"] == "filesystem", "a restart loses the lines behind the position: {input}");
+    Ok(())
+}
+
+/// Skald refuses a line above its limit, and one tag or group would join the lines of several writers.
+#[test]
+fn fluent_bit_joins_traces_within_bounds() -> Result<()> {
+    let values: Value = yaml_serde::from_str(&read("deploy/minikube/fluent-bit.yaml")?)?;
+    let config = &values["config"];
+    let limit = config["service"]["multiline_buffer_limit"].as_str().and_then(|limit| limit.strip_suffix("KB"));
+    ensure!(limit.context("no limit in KB")?.parse::<u64>()? * 1024 < Limits::default().max_line_size.0);
+    let (input, parser) = (&config["pipeline"]["inputs"][0], &config["multilineParsers"][0]);
+    ensure!(input["tag"].as_str().is_some_and(|tag| tag.ends_with('*')) && parser["key_group"] == "stream");
+    let joining = &input["processors"]["logs"][0];
+    ensure!(joining["multiline.parser"] == parser["name"] && joining["flush_ms"] == 2000, "{joining}");
     Ok(())
 }
 

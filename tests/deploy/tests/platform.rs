@@ -23,7 +23,7 @@ const MODES: [(&str, &str, &str); 3] = [
 ];
 
 /// Renders the chart with `values` as one more file.
-fn render_with(values: &str, arguments: &[&str]) -> Result<Vec<Object>> {
+pub(crate) fn render_with(values: &str, arguments: &[&str]) -> Result<Vec<Object>> {
     let file = tempfile::NamedTempFile::new()?;
     fs::write(&file, values)?;
     render(&[arguments, &["-f", file.path().to_str().context("a path")?]].concat())

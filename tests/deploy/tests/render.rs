@@ -189,7 +189,8 @@ fn grafana_reads_the_tenant_that_the_collector_writes() -> Result<()> {
 fn the_collector_labels_workloads() -> Result<()> {
     let config: Value = yaml_serde::from_str(&skald_deploy_tests::read("deploy/helm/skald/files/collector.yaml")?)?;
     let operators = config["receivers"]["file_log"]["operators"].as_array().into_iter().flatten();
-    let pattern: String = operators.filter_map(|operator| operator["regex"].as_str()).collect();
+    let parsers = operators.filter(|operator| operator["type"] == "regex_parser");
+    let pattern: String = parsers.filter_map(|operator| operator["regex"].as_str()).collect();
     let pattern = regex::Regex::new(&pattern)?;
     for (pod, expect) in [
         ("cart-api-7d9f8b6c54-x2k9p", Some("cart-api")),

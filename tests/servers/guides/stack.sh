@@ -58,7 +58,6 @@ install_third_party() {
   mkdir fluent grafana-community
   cp -r "$THIRD_PARTY/fluent-bit-collector" fluent
   cp -r "$THIRD_PARTY/grafana" grafana-community
-  block yaml minikube 'name: loki' > fluent-bit.yaml
   follow minikube 'helm install fluent-bit'
   follow minikube 'helm install grafana'
 }

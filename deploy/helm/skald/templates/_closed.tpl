@@ -26,6 +26,12 @@ tlsSecret: {{ $c.tlsSecret | default (printf "%s-tls" $full) | quote }}
 serverName: {{ $full }}.{{ .Release.Namespace }}.svc
 {{- end -}}
 
+{{/* Not empty if Skald itself asks for a login, and checks the user's permissions. */}}
+{{- define "skald.hasUsers" -}}
+{{- $auth := (include "skald.config" . | fromYaml).auth | default dict -}}
+{{- if or $auth.users_file ($auth.jwt).issuer }}true{{ end -}}
+{{- end -}}
+
 {{/* TLS and authentication settings of a process. */}}
 {{- define "skald.closedConfig" -}}
 {{- $closed := include "skald.closed" . | fromYaml -}}

@@ -68,8 +68,9 @@ ingester:
   lifecycler:
     # A stopped pod keeps its ring entry and its write-ahead log, so that a restart moves no streams.
     unregister_on_shutdown: false
-{{- if has $values.mode (list "microservices" "growing") }}
 frontend:
+  log_queries_longer_than: 10s
+{{- if has $values.mode (list "microservices" "growing") }}
   # Frontends proxy live tails to the queriers, which serve them.
   tail_proxy_url: {{ (include "skald.closed" .root | fromYaml).scheme }}://{{ include "skald.fullname" .root }}-querier.{{ .root.Release.Namespace }}.svc:3100
 ruler:

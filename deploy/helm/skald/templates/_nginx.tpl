@@ -5,6 +5,8 @@ nginx writes only to the temporary directory.
 {{- define "skald.nginx" -}}
 {{- $root := . -}}
 {{- $closed := include "skald.closed" . | fromYaml -}}
+{{- /* Behind the gateway's own login, or none, every team could use the operators' routes. */ -}}
+{{- $forOperators := and $closed.strict (include "skald.hasUsers" .) -}}
 # One worker per core of the node would not fit in the pod's memory.
 worker_processes 4;
 pid /tmp/nginx.pid;
@@ -109,14 +111,60 @@ http {
       # Load balancers probe this path, and must keep sending pushes while queries are unavailable.
       error_page 502 504 =200 /healthz;
       {{- end }}
+      {{- /* A POST to a ring forgets a member, in all processes. */}}
+      {{- if not (and $forOperators (hasSuffix "/ring" .)) }}
       limit_except GET { deny all; }
+      {{- end }}
       proxy_pass {{ $closed.scheme }}://{{ $c.name }};
     }
     {{- end }}
     {{- end }}
+    {{- if $forOperators }}
+    {{- include "skald.nginxOperators" . }}
+    {{- end }}
   }
   {{- include "skald.nginxOtlp" . }}
 }
+{{- end -}}
+
+{{/*
+The locations for operators. They are no `paths` of a component, because those also reach the Ingress. A request
+reaches any pod, so nothing here changes a single process: each frontend numbers its own queries, and a cancellation
+could hit another one.
+*/}}
+{{- define "skald.nginxOperators" -}}
+{{- $components := include "skald.components" . | fromYaml }}
+{{- /* nginx does not start with two locations for one path. */}}
+{{- $routed := list }}
+{{- range $components }}{{ $routed = concat $routed .paths .pages }}{{ end }}
+{{- range $c := $components }}
+{{- if or $c.paths $c.pages }}
+{{- if has $c.role (list "query-frontend" "all") }}
+{{- range list "/queries" "/tenants" "/tenants/usage" "/tenants/refusals" "/memberlist" "/services" "/config" "/metrics" "/log_level" "/openapi.json" }}
+{{- if not (has . $routed) }}
+    location = {{ . }} {
+      default_type text/plain;
+      if ($request_method !~ ^(GET|HEAD)$) { return 405 'The gateway reaches any pod. Send this to one pod, with kubectl port-forward.\n'; }
+      proxy_pass https://{{ $c.name }};
+    }
+{{- end }}
+{{- end }}
+{{- range list "/ring" "/distributor/ring" "/indexgateway/ring" "/compactor/ring" "/scheduler/ring" "/ruler/ring" }}
+{{- if not (has . $routed) }}
+    location = {{ . }} { proxy_pass https://{{ $c.name }}; }
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if has $c.role (list "compactor" "all") }}
+{{- range list "/compactor/retention" "/compactor/run" "/compactor/rewrite" }}
+{{- if not (has . $routed) }}
+    {{- /* The response begins when the work is done. */}}
+    location = {{ . }} { proxy_read_timeout 1d; proxy_pass https://{{ $c.name }}; }
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end -}}
 
 {{/*

@@ -13,7 +13,34 @@
 {{- $_ := set $exporter "tls" (dict "ca_file" "/etc/collector/ca.crt" "server_name_override" $closed.serverName) }}
 {{- end }}
 {{- $config := .Files.Get "files/collector.yaml" | fromYaml }}
-{{- $config = mergeOverwrite $config (dict "exporters" (dict "otlp_http" $exporter)) (deepCopy ($c.config | default dict)) | toYaml }}
+{{- $patterns := $config.receivers.file_log.include }}
+{{- $config = mergeOverwrite $config (dict "exporters" (dict "otlp_http" $exporter)) (deepCopy ($c.config | default dict)) }}
+{{- /* A push has one tenant, and a full queue stops its receiver. So each tenant gets a pipeline that shares nothing. */}}
+{{- $tenantOf := dict }}
+{{- range $tenant, $namespaces := $c.tenants }}
+{{- if not $.Values.authEnabled }}{{ fail "collector.tenants needs authEnabled, or all lines belong to the tenant fake" }}{{ end }}
+{{- $include := list }}
+{{- range $namespace := $namespaces }}
+{{- with get $tenantOf $namespace }}{{ fail (printf "collector.tenants lists the namespace %s twice, for %s and %s" $namespace . $tenant) }}{{ end }}
+{{- $_ := set $tenantOf $namespace $tenant }}
+{{- /* A pod's folder is `<namespace>_<pod>_<uid>`, and no name has an underscore. */}}
+{{- range $patterns }}{{ $include = append $include (replace "/pods/*/" (printf "/pods/%s_*/" $namespace) .) }}{{ end }}
+{{- end }}
+{{- $receiver := set (deepCopy $config.receivers.file_log) "include" $include }}
+{{- $exporter := mergeOverwrite (deepCopy $config.exporters.otlp_http) (dict "headers" (dict "X-Scope-OrgID" $tenant)) }}
+{{- $receiverName := printf "file_log/%s" $tenant }}
+{{- $exporterName := printf "otlp_http/%s" $tenant }}
+{{- $pipeline := set (deepCopy $config.service.pipelines.logs) "receivers" (list $receiverName) }}
+{{- $_ := set $pipeline "exporters" (prepend (without $pipeline.exporters "otlp_http") $exporterName) }}
+{{- $own := dict "receivers" (dict $receiverName $receiver) "exporters" (dict $exporterName $exporter) "service" (dict "pipelines" (dict (printf "logs/%s" $tenant) $pipeline)) }}
+{{- /* `collector.config` can also change the components of one tenant. */}}
+{{- $config = mergeOverwrite $own $config }}
+{{- end }}
+{{- range $namespace, $_ := $tenantOf }}
+{{- $rest := $config.receivers.file_log }}
+{{- $_ := set $rest "exclude" (append ($rest.exclude | default list) (printf "/var/log/pods/%s_*/*/*" $namespace)) }}
+{{- end }}
+{{- $config = toYaml $config }}
 ---
 apiVersion: v1
 kind: ConfigMap

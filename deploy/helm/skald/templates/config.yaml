@@ -17,6 +17,11 @@ metadata:
     {{- include "skald.labels" (dict "root" . "component" "") | nindent 4 }}
 data:
   overrides.yaml: |
+    {{- /* Skald 1.3 rejects the key, even if it is empty. */}}
+    {{- with .Values.defaultLimits }}
+    defaults:
+      {{- toYaml . | nindent 6 }}
+    {{- end }}
     overrides:
       {{- toYaml .Values.overrides | nindent 6 }}
 {{- if not .Values.existingSecret }}

@@ -1,4 +1,4 @@
-{{- /* A data source for the sidecar of Grafana's chart. Only the gateway also leads to the rules. */}}
+{{- /* Data sources for the sidecar of Grafana's chart. Only the gateway also leads to the rules. */}}
 {{- $values := .Values.dataSource | default dict }}
 {{- if $values.enabled }}
 {{- $full := include "skald.fullname" . }}
@@ -21,6 +21,17 @@
 {{- $inLine := dict "name" "TraceID in line" "matcherType" "regex" "matcherRegex" `[tT]race[_.-]?[iI][dD]\W{1,4}([0-9a-fA-F]{16,32})\b` }}
 {{- $_ := merge $source (dict "jsonData" (dict "derivedFields" (list (merge $inMetadata $link) (merge $inLine $link)))) }}
 {{- end }}
+{{- $sources := mergeOverwrite $source (deepCopy ($values.config | default dict)) | list }}
+{{- range $tenant, $_ := omit (.Values.collector.tenants | default dict) .Values.collector.tenant }}
+{{- if ne (dig "jsonData" "httpHeaderName1" "" $source) "X-Scope-OrgID" }}
+{{- fail "the data sources of collector.tenants need authEnabled, and their first header for the tenant: use httpHeaderName2 in dataSource.config" }}
+{{- end }}
+{{- $uid := printf "%s-%s" $full $tenant }}
+{{- /* Grafana refuses other UIDs. */}}
+{{- if not (regexMatch "^[-_A-Za-z0-9]{1,40}$" $uid) }}{{ $uid = sha256sum $uid | trunc 40 }}{{ end }}
+{{- $own := dict "name" (printf "%s %s" (title $full) $tenant) "uid" $uid "secureJsonData" (dict "httpHeaderValue1" $tenant) }}
+{{- $sources = append $sources (mergeOverwrite (omit (deepCopy $source) "isDefault") $own) }}
+{{- end }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -32,5 +43,5 @@ data:
   {{ $full }}.yaml: |
     apiVersion: 1
     datasources:
-      {{- mergeOverwrite $source (deepCopy ($values.config | default dict)) | list | toYaml | nindent 6 }}
+      {{- toYaml $sources | nindent 6 }}
 {{- end }}

@@ -1,6 +1,6 @@
 {{- /* Renders nothing. It rejects values that publish the API to everyone, or that give it a login which the chart cannot pass. */}}
 {{- $config := include "skald.config" . | fromYaml }}
-{{- $hasUsers := or ($config.auth).users_file (($config.auth).jwt).issuer }}
+{{- $hasUsers := include "skald.hasUsers" . }}
 
 {{- /* Probes, the ServiceMonitor and `helm test` get TLS and credentials only from `closed`, which also guards the gRPC port. */}}
 {{- if not (include "skald.closed" . | fromYaml).enabled }}
