@@ -39,4 +39,4 @@ pub use replay::{Replay, ReplayedRow};
 pub use rules::{Action, Rule, Rules};
 pub use selector::Selector;
 pub use serials::{RingPosition, SerialRange, Serials};
-pub use throttle::{Repeats, Throttle};
+pub use throttle::{Repeats, Throttle, ThrottleLimit};

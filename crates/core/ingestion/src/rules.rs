@@ -2,10 +2,14 @@
 
 use std::{collections::HashSet, ops::Deref};
 
-use skald_limits::{IngestionRule, Relabeling, RuleAction};
+use skald_limits::{ByteSize, IngestionRule, Relabeling, RuleAction};
 use skald_model::is_label_name;
 
-use crate::{replace::Replacer, selector::Selector, throttle::LINES_PER_SECOND_MAX};
+use crate::{
+    replace::Replacer,
+    selector::Selector,
+    throttle::{LINES_PER_SECOND_MAX, ThrottleLimit},
+};
 
 /// The rules of a tenant, in the order in which they apply.
 #[derive(Debug)]
@@ -31,8 +35,8 @@ pub enum Action {
     Sample(f64),
     /// Keeps the first lines of each second.
     Throttle {
-        /// The number of lines.
-        limit: usize,
+        /// How much of each second is kept.
+        limit: ThrottleLimit,
         /// The labels by whose values the lines are counted. Without any, each stream counts alone.
         by: Vec<String>,
     },
@@ -115,13 +119,10 @@ impl Action {
                 Some(ratio @ 0.0..=1.0) => Ok(Self::Sample(ratio)),
                 _ => Err("ratio must be between 0 and 1".to_owned()),
             },
-            RuleAction::Throttle => match rule.lines_per_second {
-                Some(limit @ 1..=LINES_PER_SECOND_MAX) => {
-                    rule.by.iter().try_for_each(|name| check_field("by", name, "_"))?;
-                    Ok(Self::Throttle { limit: limit as usize, by: rule.by.clone() })
-                }
-                _ => Err(format!("lines_per_second must be between 1 and {LINES_PER_SECOND_MAX}")),
-            },
+            RuleAction::Throttle => {
+                rule.by.iter().try_for_each(|name| check_field("by", name, "_"))?;
+                Ok(Self::Throttle { limit: throttle_limit(rule)?, by: rule.by.clone() })
+            }
             RuleAction::Replace => {
                 rule.fields.iter().try_for_each(|name| check_field("fields", name, "_*"))?;
                 Replacer::compile(rule).map(Self::Replace)
@@ -140,11 +141,24 @@ impl Action {
     }
 }
 
+fn throttle_limit(rule: &IngestionRule) -> Result<ThrottleLimit, String> {
+    let bytes = rule.bytes_per_second.map(ByteSize::bytes);
+    let lines = match (rule.lines_per_second, bytes) {
+        (None, None) => return Err("lines_per_second or bytes_per_second must be set".to_owned()),
+        (_, Some(0)) => return Err("bytes_per_second must be greater than 0".to_owned()),
+        (None, _) => LINES_PER_SECOND_MAX,
+        (Some(lines @ 1..=LINES_PER_SECOND_MAX), _) => lines,
+        _ => return Err(format!("lines_per_second must be between 1 and {LINES_PER_SECOND_MAX}")),
+    };
+    Ok(ThrottleLimit { lines: lines as usize, bytes })
+}
+
 /// Rejects keys that belong to another action.
 fn check_keys(rule: &IngestionRule) -> Result<(), String> {
     let keys = [
         ("ratio", rule.ratio.is_some(), RuleAction::Sample),
         ("lines_per_second", rule.lines_per_second.is_some(), RuleAction::Throttle),
+        ("bytes_per_second", rule.bytes_per_second.is_some(), RuleAction::Throttle),
         ("by", !rule.by.is_empty(), RuleAction::Throttle),
         ("regex", rule.regex.is_some(), RuleAction::Replace),
         ("replacement", rule.replacement.is_some(), RuleAction::Replace),
@@ -188,6 +202,9 @@ mod tests {
             ("name: r, action: sample, ratio: 10", "ratio must be between 0 and 1"),
             ("name: r, action: sample, ratio: .nan", "ratio must be between 0 and 1"),
             ("name: r, action: throttle, lines_per_second: 0", "lines_per_second must be between 1 and 100000"),
+            ("name: r, action: throttle", "lines_per_second or bytes_per_second must be set"),
+            ("name: r, action: throttle, bytes_per_second: 0", "bytes_per_second must be greater than 0"),
+            ("name: r, action: sample, ratio: 1, bytes_per_second: 1MB", "bytes_per_second needs the action throttle"),
             ("name: r, action: replace", "regex must be set"),
             ("name: r, action: replace, regex: '('", "regex '(': "),
             ("name: r, action: replace, regex: '\\b\\d*'", "regex '\\b\\d*': it matches the empty text"),

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use skald_model::{DETECTED_LEVEL, SERVICE_NAME_LABEL, is_label_name};
 
-use crate::{Period, Relabeling};
+use crate::{ByteSize, Period, Relabeling};
 
 /// Each rule drops or changes some of the pushed lines.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -27,6 +27,10 @@ pub struct IngestionRule {
     /// `throttle` keeps this many lines of each stream per second, at most `100000`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lines_per_second: Option<u32>,
+    /// `throttle` keeps this many bytes of lines and structured metadata of each stream per second, such as `1MB`. It
+    /// always keeps the first line of a second.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bytes_per_second: Option<ByteSize>,
     /// Default none. `throttle` counts the lines of all streams together that have the same values of these labels.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub by: Vec<String>,

@@ -83,7 +83,7 @@ reasons! {
     RuleSample = "sampled_by_rule":
         "An ingestion rule keeps only a sample. To keep more, raise its ratio in limits_config.ingestion_rules.";
     RuleThrottle = "throttled_by_rule":
-        "An ingestion rule drops the lines above a rate. Log less, or raise its lines_per_second in limits_config.ingestion_rules.";
+        "An ingestion rule drops the lines above a rate. Log less, or raise its lines_per_second or bytes_per_second in limits_config.ingestion_rules.";
     NoCredentials = "missing_credentials":
         "The pushes have no credentials. Give the agent a token, or a name and password.";
     WrongCredentials = "wrong_credentials":

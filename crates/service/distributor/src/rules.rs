@@ -18,7 +18,10 @@ use skald_usage::{Amount, Reason, Refusal};
 
 pub(crate) use self::edited::label_set;
 pub use self::trial::{Trial, TrialOutcome, TrialRow};
-use self::{edit::Written, edited::EditedStream};
+use self::{
+    edit::Written,
+    edited::{EditedStream, Sizes},
+};
 use crate::admission::{EntryRules, LevelDetector, timestamps};
 
 /// A push after the rules.
@@ -125,10 +128,13 @@ impl Pass<'_> {
                     Some(group) => edited.line_id(rule, index).in_group(group, edited.stream.entries[index].timestamp),
                     None => edited.line_id(rule, index),
                 };
-                let ids: Vec<(usize, LineId)> = selected.iter().map(|&index| (index, id(index))).collect();
+                let mut sizes = Sizes::default();
+                let mut size = |index| if limit.bytes.is_some() { sizes.of(&edited.stream, index) } else { 0 };
+                let lines = Vec::from_iter(selected.iter().map(|&index| (index, id(index), size(index))));
                 let mut throttle = self.throttle.lock();
-                let excess = ids.into_iter().filter(|&(_, id)| !throttle.keeps(id, *limit, &mut self.repeats));
-                selected = excess.map(|(index, _)| index).collect();
+                let excess =
+                    lines.into_iter().filter(|&(_, id, bytes)| !throttle.keeps(id, bytes, *limit, &mut self.repeats));
+                selected = excess.map(|(index, ..)| index).collect();
             }
             Action::Replace(replacer) => {
                 // Otherwise the stream of a line would depend on the other lines in its push.

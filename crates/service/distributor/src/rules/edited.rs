@@ -1,6 +1,6 @@
 //! A stream while rules are applied to it.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, ops::Range};
 
 use skald_http_formats::push::{Pair, PushEntry, PushStream};
 use skald_ingestion::{LineId, Rule, with_service_name};
@@ -67,6 +67,27 @@ impl<'a> EditedStream<'a> {
             remove(&mut self.positions, indexes);
         }
         bytes
+    }
+}
+
+/// Measures the entries of one stream as rate limits do: their lines, and the names and values of their metadata.
+#[derive(Default)]
+pub(super) struct Sizes {
+    /// The shared metadata of the last entry, and its size. It may be far larger than the entries that share it.
+    shared: (Range<u32>, usize),
+}
+
+impl Sizes {
+    pub(super) fn of(&mut self, stream: &PushStream<'_>, index: usize) -> u64 {
+        let bytes = |range: &Range<u32>| -> usize {
+            let pairs = &stream.metadata[range.start as usize..range.end as usize];
+            pairs.iter().map(|(name, value)| name.len() + value.len()).sum()
+        };
+        let entry = &stream.entries[index];
+        if self.shared.0 != entry.shared {
+            self.shared = (entry.shared.clone(), bytes(&entry.shared));
+        }
+        (entry.line.len() + bytes(&entry.metadata) + self.shared.1) as u64
     }
 }
 
