@@ -1,6 +1,11 @@
-# Per-tenant overrides of limits_config. runtime_config.file names this file, which is reloaded when it
-# changes. Keys that a tenant does not list keep their values from limits_config. An invalid file is
-# rejected as a whole, and the previous overrides stay in effect.
+# Overrides of limits_config. runtime_config.file names this file, which is reloaded when it changes.
+# A tenant inherits the keys that it does not list from defaults, and then from limits_config. An invalid
+# file is rejected as a whole, and the previous overrides stay in effect.
+
+# For all tenants:
+# defaults:
+#   max_query_series: 1000
+
 overrides:
   # A tenant with a high log volume.
   team-large:

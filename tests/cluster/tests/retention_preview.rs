@@ -48,7 +48,9 @@ async fn the_lines_that_go_are_those_that_queries_then_hide() -> Result<()> {
     let overrides: Value = (0..TENANTS).map(|tenant| (format!("t{tenant}"), limits(&mut random))).collect();
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("overrides.yaml");
-    std::fs::write(&file, json!({"overrides": overrides}).to_string())?;
+    // The first tenant has no entry, and its limits are the defaults.
+    let mut listed = overrides.as_object().context("no tenants")?.clone();
+    std::fs::write(&file, json!({"defaults": listed.remove("t0"), "overrides": listed}).to_string())?;
     let topology = Topology::single_process().with("runtime_config.file", &file.to_string_lossy());
     let mut cluster = Cluster::start(topology).await?;
     let now = now();
@@ -72,6 +74,8 @@ async fn the_lines_that_go_are_those_that_queries_then_hide() -> Result<()> {
     })
     .await?;
     ensure!(tenants.iter().filter(|it| lines(it, "goes") > 0 && lines(it, "stays") > 0).count() > TENANTS / 2);
+
+    ensure!(tenants.iter().any(|it| it["tenant"] == "t0" && lines(it, "goes") > 0));
 
     cluster.set("compactor.retention_enabled", "true");
     cluster.reconfigure(&name)?.restart(Duration::from_secs(60)).await?;

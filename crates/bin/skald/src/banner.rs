@@ -2,13 +2,20 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use skald_config::Config;
+use skald_config::{Config, LimitsTable};
 use skald_server::NO_AUTH_TENANT;
 
 use crate::installation::{SLOW_BUILD, Skaldctl, client_follows};
 
 /// Prints the URLs for browsing, pushing and querying, the access rules and the default limits.
-pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_page: bool, skaldctl: &Skaldctl) {
+pub(crate) fn print(
+    config: &Config,
+    limits: &LimitsTable,
+    http: SocketAddr,
+    grpc: SocketAddr,
+    has_page: bool,
+    skaldctl: &Skaldctl,
+) {
     let is_open = !http.ip().is_loopback();
     let ip = if http.ip().is_unspecified() { IpAddr::V4(Ipv4Addr::LOCALHOST) } else { http.ip() };
     let scheme = if config.server.http_tls_config.has_cert() { "https" } else { "http" };
@@ -46,7 +53,7 @@ pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_pag
         true => String::new(),
         false => format!("there are no tenants (everything belongs to \"{NO_AUTH_TENANT}\"), and "),
     };
-    let limits = &config.limits_config;
+    let limits = limits.defaults();
     println!(
         "\
 Skald is running, everything in one process.

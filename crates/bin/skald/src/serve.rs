@@ -71,7 +71,7 @@ pub(crate) async fn run(specs: &[RoleSpec], loaded: Loaded) -> Result<()> {
     when_serving.into_iter().for_each(|step| step());
     shared.report_health(&lifecycle);
     if loaded.file.is_none() {
-        banner::print(&config, server.http_addr(), server.grpc_addr(), has_page, &skaldctl);
+        banner::print(&config, &shared.limits.current(), server.http_addr(), server.grpc_addr(), has_page, &skaldctl);
     }
     tracing::info!(roles = %specs.iter().map(|p| p.role.name()).collect::<Vec<_>>().join(","), "started");
 

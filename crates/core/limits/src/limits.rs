@@ -1,6 +1,6 @@
 //! All limits of a tenant, with Loki's names and defaults.
 //!
-//! In the configuration file this is the `limits_config` block. The overrides file holds the same keys per tenant.
+//! In the configuration file this is the `limits_config` block. The overrides file holds the same keys.
 
 use std::collections::BTreeMap;
 

@@ -37,7 +37,7 @@ pub(crate) fn in_config(config: &Config, written: &Locations) -> Vec<String> {
     found.warnings
 }
 
-/// The same for the `written` overrides of a tenant, which result in `limits`.
+/// The same for the `written` settings of a block in the overrides file, which result in `limits`.
 pub(crate) fn in_overrides(limits: &Limits, config: &Config, written: &Locations) -> Vec<String> {
     let mut found = Found { written, warnings: Vec::new() };
     limits::check(&mut found, "", limits, config);

@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::Arc};
 
-use skald_config::{Backend, Config, Role};
+use skald_config::{Backend, Config, LimitsTable, Role};
 use skald_server::{Markup, Metrics};
 use skald_wire::pb::TenantStored;
 
@@ -27,7 +27,7 @@ pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>, of_roles: Vec<
         if config.storage_config.backend == Backend::Filesystem && !directory.starts_with(&config.common.path_prefix) {
             rows.push(("Disk of the store", disk(directory)));
         }
-        rows.push(("Retention", retention(config, &metrics)));
+        rows.push(("Retention", retention(config, &shared.limits.current(), &metrics)));
         rows.push(("Oldest line", stored.map_or_else(|reason| format!("Unknown: {reason}"), |all| oldest(&all))));
         rows.push(("Refused here", refused(config, &metrics)));
         rows.extend(SLOW_BUILD.map(|warning| ("Build", warning.to_owned())));
@@ -71,11 +71,11 @@ fn disk(path: &Path) -> String {
     }
 }
 
-fn retention(config: &Config, metrics: &str) -> String {
+fn retention(config: &Config, limits: &LimitsTable, metrics: &str) -> String {
     if !config.compactor.retention_enabled {
         return "Off: lines are kept for ever (compactor.retention_enabled).".to_owned();
     }
-    let limits = &config.limits_config;
+    let limits = limits.defaults();
     let period =
         if limits.retention_period.is_zero() { "ever".to_owned() } else { limits.retention_period.to_string() };
     let mut text = format!("Lines are kept for {period}, unless their tenant or stream has a period of its own.");
@@ -130,12 +130,25 @@ mod tests {
     }
 
     #[test]
+    fn retention_follows_the_defaults_of_the_overrides_file() {
+        let mut config = Config::default();
+        config.compactor.retention_enabled = true;
+        let (limits, _) = skald_config::overrides::parse("", "defaults: {retention_period: 90d}", &config).unwrap();
+        let text = retention(&config, &limits, "");
+        assert!(text.starts_with("Lines are kept for 90d, "), "{text}");
+    }
+
+    #[test]
     fn retention_says_when_other_files_suspend_the_limit_of_the_disk() {
         let mut config = Config::default();
         config.compactor.retention_enabled = true;
         config.compactor.retention_disk_percent = 80;
         for value in [0, 1] {
-            let text = retention(&config, &format!("up 1\nskald_compactor_store_disk_limit_suspended {value}\n"));
+            let text = retention(
+                &config,
+                &LimitsTable::default(),
+                &format!("up 1\nskald_compactor_store_disk_limit_suspended {value}\n"),
+            );
             assert_eq!(text.contains("other files have filled"), value == 1, "{text}");
         }
     }

@@ -63,7 +63,7 @@ pub struct Config {
     /// These limits apply to each tenant separately, unless `runtime_config.file` overrides them. Without a
     /// configuration file, the limits on rates, bursts and streams are higher than shown here.
     pub limits_config: Limits,
-    /// The runtime configuration holds per-tenant overrides of the limits, and is reloaded while the processes run.
+    /// The runtime configuration holds overrides of the limits, and is reloaded while the processes run.
     pub runtime_config: RuntimeConfig,
 }
 

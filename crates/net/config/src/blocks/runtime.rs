@@ -1,4 +1,4 @@
-//! `runtime_config`: the file with per-tenant overrides of the limits.
+//! `runtime_config`: the file with overrides of the limits.
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RuntimeConfig {
-    /// Default empty. This YAML file overrides keys of `limits_config` for single tenants, below `overrides.<tenant>`.
-    /// Changes take effect within ten seconds. If empty, all tenants have the default limits.
+    /// Default empty. This YAML file overrides keys of `limits_config`: for all tenants below `defaults`, and for one
+    /// below `overrides.<tenant>`. Changes take effect within ten seconds.
     pub file: PathBuf,
 }

@@ -166,7 +166,15 @@ mod tests {
         assert_eq!(series(&handle), 8);
         assert!(metrics.encode().contains("loki_runtime_config_last_reload_successful 1"));
 
+        for (text, expect) in [("defaults: {max_query_series: 9}", 9), ("", 500)] {
+            write(text);
+            assert!(overrides.reload().await.unwrap());
+            assert_eq!(series(&handle), expect);
+        }
+
         // The file disappears briefly and returns unchanged.
+        write("overrides: {a: {max_query_series: 8}}");
+        assert!(overrides.reload().await.unwrap());
         std::fs::remove_file(&file).unwrap();
         assert!(matches!(overrides.reload().await, Err(OverridesError::Read { .. })));
         assert!(metrics.encode().contains("loki_runtime_config_last_reload_successful 0"));
