@@ -1,6 +1,7 @@
 //! Reports rejected lines, records without a time and failed pushes to the operator, in the `metrics` and in the `rejection_log`.
 //! Tenants see them in the record of refusals, which has neither senders nor error texts.
 
+mod limit_metrics;
 mod metrics;
 mod rejection_log;
 

@@ -68,7 +68,7 @@ pub struct Distributor {
 impl Distributor {
     /// Creates a distributor, which is ready immediately.
     pub fn new(parts: DistributorParts<'_>) -> Arc<Self> {
-        let metrics = Arc::new(Metrics::register(parts.registry, parts.replication_factor));
+        let metrics = Arc::new(Metrics::register(parts.registry, &parts.limits, parts.replication_factor));
         let reporter = Reporter::new(Arc::clone(&metrics), Arc::new(Meter::of(Kind::Refusals, parts.memory.limit())));
         // Half of the pushes in flight are left for fresh lines.
         let catch_up = CatchUp::new(INFLIGHT_PUSHES_MAX / 2, &parts.memory, parts.clock.clone(), Arc::clone(&metrics));

@@ -7,10 +7,12 @@ use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge},
     registry::Registry,
 };
+use skald_config::LimitsHandle;
 use skald_model::TenantId;
 use skald_server::{ExpiringFamily, MetricRegistry, SubjectLabels, Subjects};
 use skald_wire::RpcError;
 
+use super::limit_metrics;
 use crate::{admission::Admitted, rules::Effect};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -89,11 +91,12 @@ pub(crate) struct Metrics {
 }
 
 impl Metrics {
-    pub(crate) fn register(registry: &mut Registry, replication_factor: usize) -> Self {
+    pub(crate) fn register(registry: &mut Registry, limits: &LimitsHandle, replication_factor: usize) -> Self {
         let metadata_bytes = "loki_distributor_structured_metadata_bytes_received";
         let replicas: Gauge = registry.metric("loki_distributor_replication_factor", "Replicas of each stream");
         replicas.set(replication_factor as i64);
         let (tenants, ingesters) = (Subjects::default(), Subjects::default());
+        limit_metrics::register(registry, limits, &tenants);
         Self {
             bytes: registry.add(
                 "loki_distributor_bytes_received",

@@ -27,6 +27,10 @@ async fn each_action() {
             &["level=debug x", "y|severity=DEBUG", "level=warn z"],
             &["{app=a, service_name=a} level=warn z detected_level=warn"],
         ),
+        ("action: throttle, bytes_per_second: 5", "", "a=1", &["xxx", "yyy", "zz", "w"], &["{a=1} xxx", "{a=1} zz"]),
+        ("action: throttle, bytes_per_second: 2", "", "a=1", &["xxx", "y"], &["{a=1} xxx"]),
+        ("action: throttle, bytes_per_second: 5", "", "a=1", &["x|id=7", "yy", "z"], &["{a=1} x id=7", "{a=1} z"]),
+        ("action: throttle, bytes_per_second: 1KB, lines_per_second: 1", "", "a=1", &["x", "y"], &["{a=1} x"]),
         ("action: throttle, lines_per_second: 2", "", "a=1", &["x", "x", "x", "y"], &["{a=1} x", "{a=1} x"]),
         (
             r#"action: throttle, lines_per_second: 1, selector: '{} |= "x"'"#,
@@ -79,8 +83,11 @@ async fn each_action() {
 async fn a_retry_keeps_the_same_lines() {
     let lines: Vec<_> = (0..25).map(|i| i.to_string()).collect();
     let body = stream_body("a=1", NOW, &lines.iter().map(String::as_str).collect::<Vec<_>>());
-    for (rule, expect) in [("action: sample, ratio: 0.5", 6..=19), ("action: throttle, lines_per_second: 10", 10..=10)]
-    {
+    for (rule, expect) in [
+        ("action: sample, ratio: 0.5", 6..=19),
+        ("action: throttle, lines_per_second: 10", 10..=10),
+        ("action: throttle, bytes_per_second: 20", 15..=15),
+    ] {
         let [first, other] = [(); 2].map(|()| with_rule(rule, "").distributor());
         let mut results = Vec::new();
         for (distributor, stored) in [&first, &first, &other] {
@@ -119,6 +126,33 @@ async fn a_namespace_that_floods_from_many_pods_takes_nothing_from_another() {
 }
 
 #[tokio::test]
+async fn a_namespace_with_long_lines_takes_nothing_from_another() {
+    let batch = |number: i64| {
+        let stream = |namespace, bytes| {
+            let values =
+                Vec::from_iter((0..5).map(|line| json!([(NOW + number * 5 + line).to_string(), "x".repeat(bytes)])));
+            json!({"stream": {"namespace": namespace}, "values": values})
+        };
+        json!({"streams": [stream("noisy", 5000), stream("quiet", 100)]}).to_string()
+    };
+    let world = |limit: &str| {
+        let settings = "ingestion_rate_mb: 0.0001, ingestion_burst_size_mb: 0.03";
+        let world = with_rule(&format!("action: throttle, by: [namespace], {limit}"), settings);
+        World { body_bytes_max: Some(1 << 20), ..world }
+    };
+    let (by_lines, _) = world("lines_per_second: 50").distributor();
+    assert_eq!([push(&by_lines, batch(0)).await.0, push(&by_lines, batch(1)).await.0], [204, 429]);
+
+    let (distributor, stored) = world("bytes_per_second: 10KB").distributor();
+    for number in 0..8 {
+        assert_eq!(push(&distributor, batch(number)).await.0, 204);
+    }
+    let rows = stored_rows(&distributor, &stored).await;
+    let count = |namespace| rows.iter().filter(|row| row.contains(namespace)).count();
+    assert_eq!([count("noisy"), count("quiet")], [2, 40]);
+}
+
+#[tokio::test]
 async fn dropped_lines_are_counted_by_rule_and_not_against_limits() {
     let rules = r#"action: drop, selector: '{} |= "noise"'}, {name: s, action: replace, regex: y, replacement: z"#;
     let settings = "ingestion_burst_size_mb: 0.000005, per_stream_rate_limit_burst: 10B";
@@ -134,6 +168,7 @@ async fn dropped_lines_are_counted_by_rule_and_not_against_limits() {
         r#"skald_distributor_rule_dropped_bytes_total{rule="r",tenant="t"} 28"#,
         r#"skald_distributor_rule_changed_lines_total{rule="s",tenant="t"} 2"#,
         r#"loki_distributor_lines_received_total{tenant="t"} 4"#,
+        r#"skald_distributor_ingestion_rate_limit_bytes{tenant="t"} 4194304.0"#,
     ];
     assert_metrics(&registry, &expect);
 }

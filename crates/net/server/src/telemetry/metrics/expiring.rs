@@ -99,6 +99,12 @@ impl Subjects {
         table.entries.insert(subject.to_owned(), Instant::now());
     }
 
+    /// The subjects that are not gone, in no order.
+    pub fn present(&self) -> Vec<String> {
+        let table = self.0.lock();
+        table.entries.iter().filter(|(_, used)| used.elapsed() < IDLE_MAX).map(|(name, _)| name.clone()).collect()
+    }
+
     /// Whether `subject` was touched, or one of its series used, within `period`.
     pub fn is_used_within(&self, subject: &str, period: Duration) -> bool {
         self.0.lock().entries.get(subject).is_some_and(|used| used.elapsed() < period)
@@ -209,6 +215,7 @@ mod tests {
             r#"queued{tenant="stuck"} 3"#,
         ];
         assert_eq!(tenant_series(&metrics), expected);
+        assert_eq!(tenants.present(), ["nightly"]);
     }
 
     #[tokio::test(start_paused = true)]

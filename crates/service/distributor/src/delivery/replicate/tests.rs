@@ -22,7 +22,7 @@ fn run(behaviours: [Behaviour; 3], frames: bool) -> (Result<u64, ReplicateError>
         tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().expect("a runtime");
     runtime.block_on(async {
         let (clients, stored) = ingesters(behaviours);
-        let metrics = Arc::new(Metrics::register(&mut Registry::default(), 3));
+        let metrics = Arc::new(Metrics::register(&mut Registry::default(), &skald_config::LimitsHandle::default(), 3));
         let replicator = Replicator::new(clients, frames, Duration::from_secs(1), "d".into(), metrics);
         let tenant = TenantId::new("t").expect("valid");
         let outcome = replicator.replicate(&ring(3), &tenant, 1, vec![batch("a"), batch("b")]).await;
@@ -60,7 +60,7 @@ fn a_quorum_of_each_stream_decides() {
 #[tokio::test(start_paused = true)]
 async fn a_hung_ingester_does_not_use_up_the_bytes_in_flight() {
     let (clients, stored) = ingesters([Behaviour::Store, Behaviour::Silent, Behaviour::Store]);
-    let metrics = Arc::new(Metrics::register(&mut Registry::default(), 3));
+    let metrics = Arc::new(Metrics::register(&mut Registry::default(), &skald_config::LimitsHandle::default(), 3));
     let replicator = Replicator::new(clients, false, Duration::from_secs(5), "d".into(), metrics);
     let tenant = TenantId::new("t").unwrap();
     let mut builder = StreamBatchBuilder::with_capacity(8);
@@ -90,7 +90,7 @@ async fn a_replaced_ingester_gets_pushes_again() {
         id if *id == dead => broken(&any),
         _ => working(&any),
     });
-    let metrics = Arc::new(Metrics::register(&mut Registry::default(), 3));
+    let metrics = Arc::new(Metrics::register(&mut Registry::default(), &skald_config::LimitsHandle::default(), 3));
     let replicator = Replicator::new(clients, true, Duration::from_secs(1), "d".into(), metrics);
     for instance in &usual[..2] {
         replicator.failures.record(ReplicaId::of(&instance.id), Some(&RpcError::Unavailable("gone".into())));
