@@ -119,3 +119,19 @@ async fn a_slow_query_is_logged_with_its_sender_and_a_tenant_sees_its_limits() -
     ensure!(status == 200 && text.contains("\ningestion_rate_mb: ") && !text.contains("ingestion_rules"), "{text}");
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_user_sees_the_tightest_of_the_defaults_and_its_own_limits() -> Result<()> {
+    let mut ann = user("ann", &["t"], &["query"], &json!({}));
+    ann["limits"] = json!({"max_query_series": 50, "max_query_parallelism": 9});
+    let overrides = tempfile::NamedTempFile::new()?;
+    std::fs::write(&overrides, "defaults: {max_query_series: 77, max_query_parallelism: 3}")?;
+    let skald = Skald::start(vec![ann], &[&format!("-runtime_config.file={}", overrides.path().display())]).await?;
+    for (name, series) in [("admin", 77), ("ann", 50)] {
+        let (_, text) = skald.as_user(name, "t").get("/config/tenant/v1/limits", &[]).await?;
+        for expect in [format!("max_query_series: {series}"), "max_query_parallelism: 3".to_owned()] {
+            ensure!(text.lines().any(|line| line == expect), "{name}: {text}");
+        }
+    }
+    Ok(())
+}

@@ -676,7 +676,7 @@ paths:
       tags: [Labels and fields]
       summary: Get the tenant's limits
       x-roles: [query-frontend]
-      responses: {"200": {description: "A fixed list of the tenant's limits on pushes, queries and rules, as YAML. It has no receivers, ingestion rules or blocked queries.", content: {text/plain: {}}}}
+      responses: {"200": {description: "A fixed list of the tenant's limits on pushes, queries and rules, as YAML. Where the user has a tighter limit, it shows that one. It has no receivers, ingestion rules or blocked queries.", content: {text/plain: {}}}}
       x-examples: [{params: {}, status: 200}]
   /api/prom/query:
     x-needs: query

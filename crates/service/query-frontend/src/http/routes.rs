@@ -6,7 +6,7 @@ use std::{
 };
 
 use axum::{
-    Router,
+    Extension, Router,
     body::Body,
     extract::{Path, State},
     http::{HeaderMap, HeaderValue, Method, Request as HttpRequest, StatusCode, header},
@@ -345,8 +345,12 @@ async fn format_query(State(shared): App, request: HttpRequest<Body>) -> Respons
     }
 }
 
-async fn tenant_limits(State(shared): App, Bounded(tenant, _): Bounded) -> String {
-    tenant_limits_body(&shared.limits.for_tenant(&tenant))
+async fn tenant_limits(State(shared): App, Bounded(tenant, _): Bounded, user: Option<Extension<Arc<User>>>) -> String {
+    let mut limits = shared.limits.for_tenant(&tenant);
+    for own in user.iter().flat_map(|user| user.limits(&tenant)) {
+        own.tighten(Arc::make_mut(&mut limits));
+    }
+    tenant_limits_body(&limits)
 }
 
 async fn usage_of_tenants(State(shared): App, uri: axum::http::Uri) -> Result<Response, ApiError> {

@@ -23,9 +23,9 @@ const DRILLDOWN_LIMITS: [&str; 13] = [
     "retention_period",
 ];
 
-/// Further limits on `/config/tenant/v1/limits`: the numbers by which a push or a rule is refused, and the metadata that
-/// `skaldctl copy` must tell from labels.
-const OTHER_LIMITS: [&str; 20] = [
+/// Further limits on `/config/tenant/v1/limits`: the numbers by which a push, a query or a rule is refused, and the
+/// metadata that `skaldctl copy` must tell from labels.
+const OTHER_LIMITS: [&str; 23] = [
     "creation_grace_period",
     "demote_labels",
     "ingestion_burst_size_mb",
@@ -37,12 +37,15 @@ const OTHER_LIMITS: [&str; 20] = [
     "max_label_names_per_series",
     "max_label_value_length",
     "max_line_size",
+    "max_query_parallelism",
     "max_structured_metadata_entries_count",
     "max_structured_metadata_size",
+    "minimum_labels_number",
     "per_stream_rate_limit",
     "per_stream_rate_limit_burst",
     "reject_old_samples",
     "reject_old_samples_max_age",
+    "required_labels",
     "retention_size",
     "ruler_max_rule_groups_per_tenant",
     "ruler_max_rules_per_rule_group",
