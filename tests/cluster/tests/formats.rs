@@ -113,7 +113,7 @@ async fn format_1_is_read_folded_merged_and_rewritten() -> Result<()> {
     site.run("bucket rewrite --check", false, "in segment format 2: 0 sections").await?;
     site.run("bucket rewrite --format=1", false, "1.3.0 is the last to write format 1").await?;
 
-    site.run("bucket compact --wait", true, r#""folds":1,"merges":1"#).await?;
+    site.run("bucket compact --wait -o jsonl", true, r#""folds":1,"merges":1"#).await?;
     site.run("bucket rewrite --check", false, "in segment format 2: 1 section ").await?;
     site.check_answers(|_| true).await?;
 
@@ -130,7 +130,7 @@ async fn lines_are_deleted_from_format_1() -> Result<()> {
     let create = format!(r#"delete create {{app="shop"}}|=`"status":300` --from={START} --to={END}"#);
     site.run(&create, true, "is created").await?;
     // These are 150 lines, and 13 of their copies.
-    site.run("bucket compact --wait", true, r#""deleted_rows":163,"#).await?;
+    site.run("bucket compact --wait -o jsonl", true, r#""deleted_rows":163,"#).await?;
     site.check_answers(|n| n % 4 != 1).await?;
     skald.interrupt().await?;
     site.run("bucket verify", true, "0 missing, 0 damaged").await

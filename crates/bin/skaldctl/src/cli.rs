@@ -56,7 +56,7 @@ pub(crate) struct Cli {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Global options")]
 pub(crate) struct Global {
-    /// Output format. default: readable text; raw: only the log lines; jsonl: one JSON object per line
+    /// Output format. default: readable text; raw: only the log lines; jsonl: one JSON object per log line or table row
     #[arg(long, short, global = true, value_enum, value_name = "MODE", default_value = "default")]
     pub(crate) output: Mode,
     /// Print only the results, without common labels, progress or summaries
@@ -350,6 +350,7 @@ mod tests {
             ("rules check", false),
             ("rules push a.yaml --namespace x --prune", true),
             ("rules list --namespace x", true),
+            ("rules alerts --namespace x", true),
             ("segment inspect f --streams --verify", true),
             ("segment inspect seg/0/x --folder data/objects", true),
             ("segment inspect", false),

@@ -38,6 +38,7 @@ use crate::{
     cli::{BucketCommand, CatalogCommand, Cli, Command, ImportCommand, RetentionCommand, SegmentCommand},
     marks::Marks,
     session::Session,
+    values::Mode,
 };
 
 /// Runs the command of `cli`.
@@ -47,6 +48,18 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         login::apply_saved(&mut cli.global.server, needs_user)?;
     }
     let mut session = Session::new(&cli.global)?;
+    if session.is_logcli && session.mode == Mode::Jsonl {
+        // Scripts for `logcli` get its output, which has no JSON lines for these commands.
+        session.mode = match cli.command {
+            Command::Labels(_)
+            | Command::Series(_)
+            | Command::Stats(_)
+            | Command::DetectedFields(_)
+            | Command::Format(_) => Mode::Default,
+            Command::Delete(_) => Mode::Raw,
+            _ => Mode::Jsonl,
+        };
+    }
     search::translate(&session, &mut cli.command).await?;
     if let Some((query, _)) = cli.command.search().filter(|_| !session.is_logcli) {
         session.marks = Marks::of(query);
@@ -100,7 +113,7 @@ async fn dispatch(cli: Cli, session: Session) -> anyhow::Result<()> {
         Command::Segment(SegmentCommand::Inspect(args)) => segment::inspect(&session, &args).await,
         Command::Import(ImportCommand::Loki(args)) => import::run(&session, &cli.global.server, &args).await,
         Command::Backup(command) => backup::run(&session, &command).await,
-        Command::Users(command) => users::run(&command),
+        Command::Users(command) => users::run(&session, &command),
         Command::Login => login::login(cli.global.server, session.notes).await,
         Command::Logout => login::logout(),
         Command::Completion { shell } => help::completion(shell),

@@ -4,7 +4,8 @@
 //! The modules, from top to bottom:
 //!
 //! - `commands`: one module per command, and the dispatch.
-//! - `output`, `table`, `palette`, `marks`, `notes`, `progress`: printing. `paging` reads long results.
+//! - `output`, `printout`, `table`, `palette`, `marks`, `notes`, `progress`: printing. `paging` reads
+//!   long results.
 //! - `session`: the state shared by all commands.
 //! - `client`, with `access`, `params`, `response` and `retry`: all HTTP.
 //! - `bucket`, `secret`: direct access to buckets, and prompts for passwords.
@@ -35,6 +36,7 @@ mod paging;
 mod palette;
 mod params;
 mod parsing;
+mod printout;
 mod progress;
 mod pushing;
 mod response;

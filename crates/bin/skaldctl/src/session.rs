@@ -3,6 +3,7 @@
 use std::{env, io, io::IsTerminal};
 
 use anyhow::anyhow;
+use serde::Serialize;
 use skald_http_formats::MAY_LACK_LINES;
 use skald_logql::Optimizations;
 
@@ -15,6 +16,7 @@ use crate::{
     marks::Marks,
     notes::Notes,
     palette::Palette,
+    printout::Printout,
     response::Stats,
     table,
     values::{ColorChoice, Mode, TimestampFormat},
@@ -77,6 +79,18 @@ impl Session {
             is_zone_local: global.timezone.eq_ignore_ascii_case("local"),
             now: now(),
         })
+    }
+
+    /// Prints a result as `text`, or as its `records` with `--output jsonl`.
+    ///
+    /// # Errors
+    /// If writing to stdout fails.
+    pub(crate) fn print(
+        &self,
+        records: impl IntoIterator<Item: Serialize>,
+        text: impl Into<String>,
+    ) -> anyhow::Result<()> {
+        Printout::new(self.mode, records, text).print()
     }
 
     /// Prints the warnings and statistics that came with a result.

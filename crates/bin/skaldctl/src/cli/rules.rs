@@ -13,6 +13,8 @@ pub(crate) enum RulesCommand {
     Test(RulesFilesArgs),
     /// Show a server's rules and their state
     List(RulesListArgs),
+    /// Show the pending and firing alerts, with their labels and annotations
+    Alerts(RulesListArgs),
     /// Show the groups of rule files that are missing or different on a server
     Diff(RulesSyncArgs),
     /// Apply the changes shown by `diff`

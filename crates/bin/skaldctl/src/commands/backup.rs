@@ -7,6 +7,7 @@ mod restore;
 use std::{num::NonZeroUsize, sync::Arc};
 
 use anyhow::{Context, ensure};
+use serde_json::json;
 use skald_backup::{Created, Policy, Repository, Reuse};
 use skald_catalog::{Catalog, SHARD_ZERO};
 use skald_model::Timestamp;
@@ -26,7 +27,7 @@ use crate::{
 /// # Errors
 /// If a configuration is invalid, a bucket fails, or objects are damaged.
 pub(crate) async fn run(session: &Session, command: &BackupCommand) -> anyhow::Result<()> {
-    let console = Arc::new(Console::new(session.notes));
+    let console = Arc::new(Console::new(session.notes, session.mode));
     match command {
         BackupCommand::Create(args) => create(&console, args).await,
         BackupCommand::List(args) => {
@@ -63,7 +64,9 @@ async fn create(console: &Arc<Console>, args: &BackupCreateArgs) -> anyhow::Resu
     let Created { id, manifest, copied_bytes } =
         skald_backup::create(&catalog, &repository, reuse, Clock::system(), MonotonicClock::system(), rand::random())
             .await?;
-    console.result(&id)?;
+    let record =
+        json!({"id": id, "objects": manifest.object_count(), "bytes": manifest.bytes(), "copied_bytes": copied_bytes});
+    console.result([record], format!("{id}\n"))?;
     console.summary(&format!(
         "{} objects, {}; {} copied and verified",
         manifest.object_count(),
@@ -89,7 +92,7 @@ async fn prune(session: &Session, console: &Arc<Console>, args: &BackupPruneArgs
     let pruned = skald_backup::prune(&repository, &policy, args.dry_run, rand::random()).await?;
     let verb = if args.dry_run { "would remove" } else { "removed" };
     for id in pruned.removed.iter().rev() {
-        console.result(&format!("{verb} {id}"))?;
+        console.result([json!({"id": id, "removed": !args.dry_run})], format!("{verb} {id}\n"))?;
     }
     console.summary(&format!("{verb} {} of objects", table::bytes(pruned.freed_bytes)));
     if pruned.is_postponed {

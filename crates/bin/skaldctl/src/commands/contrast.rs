@@ -1,19 +1,15 @@
 //! `contrast`: lists the values whose share differs between some lines and a baseline.
 
-use std::io::Write;
-
 use anstyle::Style;
 use serde::{Deserialize, Serialize};
 use skald_logql::syntax::quote;
 
 use crate::{
     cli::ContrastArgs,
-    error::mark_closed_output,
     params::nanos_param,
     response::Envelope,
     session::Session,
     table::{self, Align, Cell},
-    terminal,
     values::Mode,
 };
 
@@ -88,16 +84,12 @@ pub(crate) async fn run(session: &Session, args: &ContrastArgs) -> anyhow::Resul
         session.notes.print(&format!("Not compared, for too many values: {}", contrast.skipped.join(", ")));
     }
     let text = match session.mode {
-        Mode::Default => render(&contrast, has_baseline, response.warnings.is_empty(), session.palette.heading()),
         Mode::Raw => {
             contrast.values.iter().flat_map(Value::with_same).map(|value| format!("{}\n", value.filter)).collect()
         }
-        Mode::Jsonl => {
-            let lines = contrast.values.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
-            lines.iter().map(|line| format!("{line}\n")).collect()
-        }
+        _ => render(&contrast, has_baseline, response.warnings.is_empty(), session.palette.heading()),
     };
-    Ok(terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?)
+    session.print(&contrast.values, text)
 }
 
 /// Renders the table, followed by the numbers of all lines. `is_complete` means that no value was left out.

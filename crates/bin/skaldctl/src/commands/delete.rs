@@ -3,17 +3,13 @@
 mod count;
 mod create;
 
-use std::io::Write;
-
 use jiff::tz::TimeZone;
 use reqwest::Method;
 use serde_json::Value;
 
 use crate::{
     cli::{DeleteCommand, ServerArgs},
-    error::mark_closed_output,
     session::Session,
-    terminal,
     values::{Mode, TimestampFormat},
 };
 
@@ -42,10 +38,9 @@ async fn list(session: &Session) -> anyhow::Result<()> {
     let requests = requests.unwrap_or_default();
     let text: String = match session.mode {
         Mode::Default => requests.iter().map(|request| describe(request, &session.zone)).collect(),
-        Mode::Jsonl if !session.is_logcli => requests.iter().map(|request| format!("{request}\n")).collect(),
-        Mode::Jsonl | Mode::Raw => format!("{:#}\n", Value::Array(requests)),
+        _ => format!("{:#}\n", Value::from(requests.as_slice())),
     };
-    Ok(terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?)
+    session.print(&requests, text)
 }
 
 fn describe(request: &Value, zone: &TimeZone) -> String {

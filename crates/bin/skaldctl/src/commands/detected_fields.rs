@@ -1,17 +1,15 @@
 //! `detected-fields`: lists the fields of lines, or the values of one field.
 
-use std::io::Write;
-
 use anstyle::Style;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use crate::{
     cli::DetectedFieldsArgs,
-    error::mark_closed_output,
     params::{nanos_param, path_segment},
+    printout::NO_RECORDS,
     session::Session,
     table::{self, Align, Cell},
-    terminal,
     values::Mode,
 };
 
@@ -56,9 +54,7 @@ pub(crate) async fn run(session: &Session, args: &DetectedFieldsArgs) -> anyhow:
     };
     if session.is_logcli && session.mode == Mode::Raw {
         let body = session.client.get_bytes(&path, params).await?;
-        return Ok(terminal::stdout()
-            .write_all(&[body.trim_ascii_end(), b"\n"].concat())
-            .map_err(mark_closed_output)?);
+        return session.print(NO_RECORDS, format!("{}\n", String::from_utf8_lossy(body.trim_ascii_end())));
     }
     let found: Detected = session.client.get(&path, params).await?;
     session.report(&found.warnings, None);
@@ -66,18 +62,16 @@ pub(crate) async fn run(session: &Session, args: &DetectedFieldsArgs) -> anyhow:
     fields.sort_by(|a, b| a.label.cmp(&b.label));
     let mut values = found.values.unwrap_or_default();
     values.sort_unstable();
+    if args.field.is_some() {
+        let text: String = values.iter().map(|value| format!("{value}\n")).collect();
+        return session.print(values.iter().map(|value| json!({"value": value})), text);
+    }
     let text = match session.mode {
-        _ if args.field.is_some() => values.iter().map(|value| format!("{value}\n")).collect(),
         _ if session.is_logcli => fields.iter().map(logcli_line).collect(),
-        Mode::Default => render_table(&fields, session.palette.heading()),
         Mode::Raw => fields.iter().map(|field| format!("{}\n", field.label)).collect(),
-        Mode::Jsonl => {
-            let lines = fields.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
-            lines.iter().map(|line| format!("{line}\n")).collect()
-        }
+        _ => render_table(&fields, session.palette.heading()),
     };
-    terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
-    Ok(())
+    session.print(&fields, text)
 }
 
 fn logcli_line(field: &Field) -> String {

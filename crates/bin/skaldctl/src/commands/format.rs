@@ -1,14 +1,13 @@
 //! `format`: has the server format a query. For the output of `logcli`, which needs no server, it does so itself.
 
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 
 use anyhow::{Context, anyhow};
 use reqwest::StatusCode;
 use serde::Deserialize;
+use serde_json::json;
 
-use crate::{
-    cli::FormatArgs, client::ServerError, error::mark_closed_output, response::Envelope, session::Session, terminal,
-};
+use crate::{cli::FormatArgs, client::ServerError, response::Envelope, session::Session};
 
 /// Response to an invalid query.
 #[derive(Deserialize)]
@@ -30,8 +29,7 @@ pub(crate) async fn run(session: &Session, args: &FormatArgs) -> anyhow::Result<
         true => skald_logql::pretty(&skald_logql::parse(query.trim_start_matches('\u{feff}'))?),
         false => ask_server(session, query).await?,
     };
-    terminal::stdout().write_all(format!("{text}\n").as_bytes()).map_err(mark_closed_output)?;
-    Ok(())
+    session.print([json!({"query": text})], format!("{text}\n"))
 }
 
 async fn ask_server(session: &Session, query: String) -> anyhow::Result<String> {

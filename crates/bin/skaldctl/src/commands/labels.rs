@@ -1,14 +1,12 @@
 //! `labels`: lists label names, or the values of one label.
 
-use std::io::Write;
+use serde_json::json;
 
 use crate::{
     cli::LabelsArgs,
-    error::mark_closed_output,
     params::{nanos_param, path_segment},
     response::Envelope,
     session::Session,
-    terminal,
 };
 
 /// Runs `labels`.
@@ -27,8 +25,7 @@ pub(crate) async fn run(session: &Session, args: &LabelsArgs) -> anyhow::Result<
     session.report(&response.warnings, None);
     // A response merged from several parts is sorted only within each part.
     response.data.sort_unstable();
-    let mut text = response.data.join("\n");
-    text.extend((!text.is_empty()).then_some('\n'));
-    terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
-    Ok(())
+    let key = if args.name.is_some() { "value" } else { "label" };
+    let text: String = response.data.iter().map(|item| format!("{item}\n")).collect();
+    session.print(response.data.iter().map(|item| json!({key: item})), text)
 }

@@ -1,19 +1,15 @@
 //! `patterns`: lists common patterns of lines, quoted for use in a query.
 
-use std::io::Write;
-
 use anstyle::Style;
 use serde::{Deserialize, Serialize};
 use skald_logql::syntax::quote;
 
 use crate::{
     cli::PatternsArgs,
-    error::mark_closed_output,
     params::{nanos_param, seconds},
     response::Envelope,
     session::Session,
     table::{self, Align, Cell},
-    terminal,
     time::Range,
     values::Mode,
 };
@@ -91,13 +87,9 @@ pub(crate) async fn run(session: &Session, args: &PatternsArgs) -> anyhow::Resul
             render_table(&patterns, total, args.compare, session.palette.heading())
         }
         Mode::Raw => patterns.iter().map(|pattern| format!("{}\n", quote(&pattern.pattern))).collect(),
-        Mode::Jsonl => {
-            let lines = patterns.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
-            lines.iter().map(|line| format!("{line}\n")).collect()
-        }
+        Mode::Jsonl => String::new(),
     };
-    terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
-    Ok(())
+    session.print(&patterns, text)
 }
 
 /// Fetches the patterns of a range, most frequent first.

@@ -11,7 +11,7 @@ mod streams;
 mod summary;
 
 use std::{
-    io::{self, IsTerminal, Write},
+    io::{self, IsTerminal},
     path::Path,
     time::Duration,
 };
@@ -25,14 +25,7 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use crate::{
-    cli::PushArgs,
-    error::{Usage, mark_closed_output},
-    session,
-    session::Session,
-    table::counted,
-    terminal,
-};
+use crate::{cli::PushArgs, error::Usage, session, session::Session, table::counted};
 use preview::{Preview, zone_name};
 use pusher::Pusher;
 use streams::Streams;
@@ -279,8 +272,7 @@ impl<'a> Push<'a> {
         if let Some(preview) = self.preview {
             // This clears the progress bar.
             drop(self.pusher);
-            let table = preview.render(self.session.palette.heading());
-            terminal::stdout().write_all(table.as_bytes()).map_err(mark_closed_output)?;
+            preview.print(self.session)?;
         } else {
             for (is_warning, line) in self.summary.lines() {
                 if is_warning { self.pusher.warn(&line) } else { self.pusher.note(&line) }

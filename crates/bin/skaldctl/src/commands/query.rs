@@ -6,18 +6,17 @@ mod stdin;
 use std::io::Write;
 
 use anyhow::Context;
+use serde_json::json;
 
 use super::{export, search, tail};
 use crate::{
     cli::{InstantArgs, QueryArgs, TailArgs},
     client::ServerError,
-    error::mark_closed_output,
     output::Printer,
     paging::{Page, Pager},
     params::{nanos_param, seconds},
     response::{Envelope, QueryData, QueryResult, Stats},
     session::Session,
-    terminal,
     time::Range,
 };
 
@@ -86,7 +85,7 @@ pub(crate) async fn print_pages<W: Write>(
     while let Some(page) = pager.page() {
         let response = fetch_page(session, args, page, pager.edge_lines()).await?;
         if args.explain {
-            return print_explanation(response.data.stats);
+            return print_explanation(session, response.data.stats);
         }
         session.report(&response.warnings, response.data.stats.as_ref());
         match response.data.result {
@@ -130,7 +129,7 @@ pub(crate) async fn run_instant(session: &Session, args: &InstantArgs) -> anyhow
     params.extend(args.explain.then(|| ("explain", "true".to_owned())));
     let response: Envelope<QueryData> = session.client.get("loki/api/v1/query", params).await?;
     if args.explain {
-        return print_explanation(response.data.stats);
+        return print_explanation(session, response.data.stats);
     }
     session.report(&response.warnings, response.data.stats.as_ref());
     Printer::to_stdout(session, &args.output).metric(&response.data.result).context("cannot print the result")?;
@@ -138,10 +137,10 @@ pub(crate) async fn run_instant(session: &Session, args: &InstantArgs) -> anyhow
     Ok(())
 }
 
-fn print_explanation(stats: Option<Stats>) -> anyhow::Result<()> {
+fn print_explanation(session: &Session, stats: Option<Stats>) -> anyhow::Result<()> {
     let explanation = stats.and_then(|stats| stats.explanation);
     let text = explanation.context("the server does not tell how it runs queries: it is no Skald, or an older one")?;
-    Ok(terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?)
+    session.print([json!({"explanation": text})], &text)
 }
 
 async fn fetch_page(

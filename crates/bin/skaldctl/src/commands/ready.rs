@@ -1,14 +1,12 @@
 //! `ready`: checks whether a process is ready. It serves health checks in containers without a shell, and scripts that
 //! wait for startup.
 
-use std::{
-    io::Write,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use serde_json::json;
 
-use crate::{cli::ReadyArgs, error::mark_closed_output, session::Session, terminal};
+use crate::{cli::ReadyArgs, session::Session};
 
 /// Delay between two requests.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -24,10 +22,7 @@ pub(crate) async fn run(session: &Session, args: &ReadyArgs) -> anyhow::Result<(
     let start = Instant::now();
     loop {
         match session.client.text("ready", REQUEST_TIMEOUT).await {
-            Ok(text) => {
-                terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
-                return Ok(());
-            }
+            Ok(text) => return session.print([json!({"ready": true})], text),
             Err(error) if start.elapsed() >= args.wait => return Err(error).context("not ready"),
             Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
         }

@@ -5,7 +5,6 @@ use jiff::tz::TimeZone;
 use skald_model::Labels;
 use skald_usage::{ReasonTotal, RefusalRow, Refusals};
 
-use super::usage::print;
 use crate::{
     cli::RefusalsArgs,
     params::nanos_param,
@@ -31,7 +30,7 @@ pub(crate) async fn run(session: &Session, args: &RefusalsArgs) -> anyhow::Resul
     let report: Envelope<Refusals> = session.client.get(path, params).await?;
     session.report(&report.warnings, None);
     let refusals = report.data;
-    print(session, &refusals.rows, &render(&refusals, &session.zone, session.palette.heading()))?;
+    session.print(&refusals.rows, render(&refusals, &session.zone, session.palette.heading()))?;
     if refusals.omitted > 0 {
         session.notes.print(&format!("Without {}: raise --limit.", counted(refusals.omitted, "smaller row")));
     }

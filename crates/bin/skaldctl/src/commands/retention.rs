@@ -1,18 +1,17 @@
 //! `retention preview`: shows how much data each tenant's retention periods and sizes would remove.
 
-use std::{io::Write, time::Duration};
+use std::time::Duration;
 
 use anstyle::Style;
 use jiff::tz::TimeZone;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use crate::{
     cli::RetentionPreviewArgs,
-    error::mark_closed_output,
     palette::Palette,
     session::Session,
     table::{self, Align},
-    terminal,
     time::rfc3339_millis,
 };
 
@@ -35,7 +34,7 @@ struct Tenant {
     cutoff: Option<f64>,
 }
 
-#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Deserialize, Serialize)]
 struct Amount {
     lines: u64,
     stored_bytes: u64,
@@ -49,9 +48,11 @@ pub(crate) async fn preview(session: &Session, args: &RetentionPreviewArgs) -> a
     let at = session.now.saturating_add(i64::try_from(args.after.as_nanos()).unwrap_or(i64::MAX));
     let params = vec![("at", (at / 1_000_000_000).to_string())];
     let preview: Preview = session.client.get("compactor/retention", params).await?;
-    terminal::stdout()
-        .write_all(text(&preview, session.palette, &session.zone).as_bytes())
-        .map_err(mark_closed_output)?;
+    let records = preview.tenants.iter().map(|Tenant { tenant, removed, kept, oldest, cutoff }| {
+        let [oldest, cutoff] = [oldest, cutoff].map(|seconds| time(*seconds, &session.zone));
+        json!({"tenant": tenant, "goes": removed, "stays": kept, "oldest": oldest, "cutoff": cutoff})
+    });
+    session.print(records, text(&preview, session.palette, &session.zone))?;
     let removed: u64 = preview.tenants.iter().map(|tenant| tenant.removed.stored_bytes).sum();
     let when = if args.after == Duration::ZERO { "now".to_owned() } else { rfc3339_millis(at, &session.zone) };
     let off = if preview.enabled { "" } else { "; compactor.retention_enabled is false, so nothing does" };
@@ -62,9 +63,9 @@ pub(crate) async fn preview(session: &Session, args: &RetentionPreviewArgs) -> a
     Ok(())
 }
 
-fn time(seconds: Option<f64>, zone: &TimeZone) -> String {
+fn time(seconds: Option<f64>, zone: &TimeZone) -> Option<String> {
     let nanos = seconds.map(|seconds| ((seconds * 1e3).round() as i64).saturating_mul(1_000_000));
-    nanos.map_or_else(|| "-".to_owned(), |nanos| rfc3339_millis(nanos, zone))
+    nanos.map(|nanos| rfc3339_millis(nanos, zone))
 }
 
 fn text(preview: &Preview, palette: Palette, zone: &TimeZone) -> String {
@@ -78,6 +79,7 @@ fn text(preview: &Preview, palette: Palette, zone: &TimeZone) -> String {
         ("CUT BY SIZE BEFORE", Align::Right),
     ];
     let plain = |text: String| (text, Style::new());
+    let moment = |seconds| plain(time(seconds, zone).unwrap_or_else(|| "-".to_owned()));
     let row = |tenant: &Tenant| {
         vec![
             plain(tenant.tenant.clone()),
@@ -85,8 +87,8 @@ fn text(preview: &Preview, palette: Palette, zone: &TimeZone) -> String {
             plain(table::bytes(tenant.removed.stored_bytes)),
             plain(tenant.kept.lines.to_string()),
             plain(table::bytes(tenant.kept.stored_bytes)),
-            plain(time(tenant.oldest, zone)),
-            plain(time(tenant.cutoff, zone)),
+            moment(tenant.oldest),
+            moment(tenant.cutoff),
         ]
     };
     let rows: Vec<_> = preview.tenants.iter().map(row).collect();

@@ -1,17 +1,13 @@
 //! `ring`: lists the members of a ring and their state.
 
-use std::io::Write;
-
 use jiff::Timestamp;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use crate::{
     cli::RingArgs,
-    error::mark_closed_output,
     palette::Palette,
     session::Session,
     table::{self, Align},
-    terminal,
 };
 
 /// The JSON form of a ring page. Fields that Loki lacks are optional.
@@ -23,7 +19,7 @@ struct Ring {
     now: String,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
 struct Member {
     id: String,
@@ -47,8 +43,7 @@ struct Member {
 /// If a request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &RingArgs) -> anyhow::Result<()> {
     let ring: Ring = session.client.get(&path(&args.ring), Vec::new()).await?;
-    let text = text(&ring, session.palette);
-    terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
+    session.print(&ring.shards, text(&ring, session.palette))?;
     session.notes.print(&format!("{} of {} members active", active(&ring), ring.shards.len()));
     Ok(())
 }

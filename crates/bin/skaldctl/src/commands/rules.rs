@@ -1,5 +1,5 @@
 //! `rules`: alerting and recording rules. `files` checks and tests rule files, `sync` compares, uploads and downloads
-//! them, and `list` shows their state on a server.
+//! them, and `list` shows their state and their alerts on a server.
 
 mod files;
 mod list;
@@ -16,6 +16,7 @@ pub(crate) async fn run(session: &Session, command: &RulesCommand) -> anyhow::Re
         RulesCommand::Check(args) => files::check(session, &args.files),
         RulesCommand::Test(args) => files::test(session, &args.files),
         RulesCommand::List(args) => list::run(session, args).await,
+        RulesCommand::Alerts(args) => list::alerts(session, args).await,
         RulesCommand::Diff(args) => sync::diff(session, args).await,
         RulesCommand::Push(args) => sync::push(session, args).await,
         RulesCommand::Pull(args) => sync::pull(session, args).await,

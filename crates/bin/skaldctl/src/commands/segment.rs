@@ -2,20 +2,19 @@
 //!
 //! Without `--verify` it reads only the directory and the indexes, so it is fast even for large objects.
 
-use std::{
-    io::{self, Write},
-    path::Path,
-};
+use std::{collections::BTreeMap, path::Path};
 
 use anyhow::{Context, anyhow, ensure};
-use skald_segment::{Directory, DirectoryRead, SUFFIX_BYTES, SectionIndex, describe, verify};
+use serde_json::{Value, json};
+use skald_segment::{
+    Description, Directory, DirectoryRead, SUFFIX_BYTES, SectionEntry, SectionIndex, describe, verify,
+};
 
 use crate::{
     bucket::{self, Object},
     cli::InspectArgs,
-    error::mark_closed_output,
+    printout::NO_RECORDS,
     session::Session,
-    terminal,
     time::rfc3339_millis,
 };
 
@@ -59,31 +58,62 @@ pub(crate) async fn show(session: &Session, mut object: Object, depth: Depth) ->
             Err(fault) => faults.push(fault.to_string()),
         }
     }
-    let mut out = io::BufWriter::new(terminal::stdout());
-    write!(out, "{}", describe(&directory, &indexes)).map_err(mark_closed_output)?;
+    let description = describe(&directory, &indexes);
+    session.print(records(session, &description), description.to_string())?;
     if depth.streams {
-        indexes.iter().try_for_each(|index| streams(&mut out, session, index)).map_err(mark_closed_output)?;
+        indexes.iter().try_for_each(|index| print_streams(session, index))?;
     }
     if depth.verify {
         let found = verify(&object.read(0..object.len).await?);
-        writeln!(out, "verified: {} rows in {} pages can be read", found.rows, found.pages)
-            .map_err(mark_closed_output)?;
+        let text = format!("verified: {} rows in {} pages can be read\n", found.rows, found.pages);
+        session.print([json!({"kind": "verified", "rows": found.rows, "pages": found.pages})], text)?;
         // Replace the list, because `verify` reports the damaged indexes again.
         faults = found.faults.iter().map(ToString::to_string).collect();
     }
-    out.flush().map_err(mark_closed_output)?;
     ensure!(faults.is_empty(), "{name} is damaged: {}", faults.join("; "));
     Ok(())
 }
 
-fn streams(out: &mut impl Write, session: &Session, index: &SectionIndex) -> io::Result<()> {
-    writeln!(out, "streams of section {}", index.key())?;
+/// One record for the object, and one for each section.
+fn records(session: &Session, Description { commit, format, sections }: &Description) -> Vec<Value> {
+    let log = commit.as_ref().map(|commit| format!("{}/{}", commit.position.writer, commit.position.seq));
+    let format = format.map(|format| format as u8);
+    let mut records = vec![json!({"kind": "segment", "log": log, "format": format, "sections": sections.len()})];
+    for (entry, shares) in sections {
+        let columns = shares
+            .iter()
+            .flatten()
+            .map(|share| json!({"column": share.column, "stored_bytes": share.stored, "encodings": share.encodings}));
+        let mut record = section_record(session, entry);
+        record["columns"] = columns.collect();
+        records.push(record);
+    }
+    records
+}
+
+pub(super) fn section_record(session: &Session, entry: &SectionEntry) -> Value {
+    let [from, to] = [entry.tmin, entry.tmax].map(|time| rfc3339_millis(time.as_nanos(), &session.zone));
+    json!({
+        "kind": "section", "section": entry.key.to_string(), "tenant": entry.key.tenant.as_str(), "level": entry.level.0,
+        "from": from, "to": to, "rows": entry.rows, "streams": entry.streams,
+        "raw_bytes": entry.raw_bytes, "stored_bytes": entry.stored_bytes,
+    })
+}
+
+fn print_streams(session: &Session, index: &SectionIndex) -> anyhow::Result<()> {
+    let section = index.key().to_string();
+    session.print(NO_RECORDS, format!("streams of section {section}\n"))?;
     for stream in index.streams().iter() {
         let labels = stream.labels();
         let style = session.palette.stream(&labels);
         let [from, to] = [stream.tmin, stream.tmax].map(|time| rfc3339_millis(time.as_nanos(), &session.zone));
         let (rows, raw) = (stream.rows, stream.raw_bytes);
-        writeln!(out, "  {rows:>10} rows {raw:>12} B  {from} to {to}  {style}{labels}{style:#}")?;
+        let record = json!({
+            "kind": "stream", "section": section, "labels": BTreeMap::from_iter(labels.iter()),
+            "from": from, "to": to, "rows": rows, "raw_bytes": raw,
+        });
+        session
+            .print([record], format!("  {rows:>10} rows {raw:>12} B  {from} to {to}  {style}{labels}{style:#}\n"))?;
     }
     Ok(())
 }

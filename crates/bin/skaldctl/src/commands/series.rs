@@ -1,22 +1,18 @@
 //! `series`: lists streams, or the number of values of each label.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    io::Write,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use anstyle::Style;
 use serde::Deserialize;
+use serde_json::json;
 use skald_model::Labels;
 
 use crate::{
     cli::SeriesArgs,
-    error::mark_closed_output,
     params::nanos_param,
     response::{self, Envelope},
     session::Session,
     table::{self, Align},
-    terminal,
 };
 
 #[derive(Deserialize)]
@@ -32,21 +28,19 @@ pub(crate) async fn run(session: &Session, args: &SeriesArgs) -> anyhow::Result<
     params.extend(args.matchers.iter().map(|matcher| ("match[]", matcher.clone())));
     let response: Envelope<Vec<Stream>> = session.client.get("loki/api/v1/series", params).await?;
     let streams: BTreeSet<Labels> = response.data.into_iter().map(|stream| stream.0).collect();
-    let text = match args.analyze_labels {
-        true => {
-            analysis(&streams, session.palette.heading(), if session.is_logcli { Align::Left } else { Align::Right })
-        }
-        false => {
-            let style = |labels: &Labels| session.palette.stream(labels);
-            streams.iter().map(|l| format!("{}{l}{:#}\n", style(l), style(l))).collect()
-        }
-    };
-    terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
-    Ok(())
+    if args.analyze_labels {
+        let (labels, numbers) = (count_labels(&streams), if session.is_logcli { Align::Left } else { Align::Right });
+        let records =
+            labels.iter().map(|(name, values, found)| json!({"label": name, "values": values, "streams": found}));
+        return session.print(records, analysis(streams.len(), &labels, session.palette.heading(), numbers));
+    }
+    let style = |labels: &Labels| session.palette.stream(labels);
+    let text: String = streams.iter().map(|l| format!("{}{l}{:#}\n", style(l), style(l))).collect();
+    session.print(streams.iter().map(|labels| json!({"labels": BTreeMap::from_iter(labels.iter())})), text)
 }
 
-/// A table of the labels, highest cardinality first, since those multiply the streams.
-fn analysis(streams: &BTreeSet<Labels>, heading: Style, numbers: Align) -> String {
+/// Each label with the numbers of its values and streams. The highest cardinality is first, since it multiplies the streams.
+fn count_labels(streams: &BTreeSet<Labels>) -> Vec<(&str, usize, usize)> {
     let mut by_name: BTreeMap<&str, (BTreeSet<&str>, usize)> = BTreeMap::new();
     for (name, value) in streams.iter().flat_map(Labels::iter) {
         let (values, found) = by_name.entry(name).or_default();
@@ -56,6 +50,10 @@ fn analysis(streams: &BTreeSet<Labels>, heading: Style, numbers: Align) -> Strin
     let mut labels: Vec<(&str, usize, usize)> =
         by_name.into_iter().map(|(name, (values, found))| (name, values.len(), found)).collect();
     labels.sort_by_key(|&(name, values, _)| (std::cmp::Reverse(values), name));
+    labels
+}
+
+fn analysis(streams: usize, labels: &[(&str, usize, usize)], heading: Style, numbers: Align) -> String {
     let headings = [("Label Name", Align::Left), ("Unique Values", numbers), ("Found In Streams", numbers)];
     let plain = |text: String| (text, Style::new());
     let row = |&(name, values, found): &(&str, usize, usize)| {
@@ -63,7 +61,7 @@ fn analysis(streams: &BTreeSet<Labels>, heading: Style, numbers: Align) -> Strin
     };
     let rows: Vec<_> = labels.iter().map(row).collect();
     let table = table::render(&headings, &rows, heading);
-    format!("Total Streams:  {}\nUnique Labels:  {}\n\n{table}", streams.len(), labels.len())
+    format!("Total Streams:  {streams}\nUnique Labels:  {}\n\n{table}", labels.len())
 }
 
 #[cfg(test)]
@@ -75,7 +73,7 @@ mod tests {
         let of = |pairs: &[(&str, &str)]| Labels::from_pairs(pairs.iter().copied());
         let streams = [of(&[("app", "x"), ("pod", "1")]), of(&[("app", "x"), ("pod", "2")]), of(&[("app", "x")])];
         assert_eq!(
-            analysis(&streams.into(), Style::new(), Align::Right),
+            analysis(3, &count_labels(&streams.into()), Style::new(), Align::Right),
             "Total Streams:  3\nUnique Labels:  2\n\n\
              Label Name  Unique Values  Found In Streams\n\
              pod                     2                 2\n\

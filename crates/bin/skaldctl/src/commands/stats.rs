@@ -1,16 +1,14 @@
 //! `stats`: shows how much data a selector covers, and how many of its lines pass the stages.
 
-use std::io::Write;
-
+use serde_json::json;
 use skald_logql::LogExpr;
 
 use crate::{
     cli::StatsArgs,
-    error::mark_closed_output,
     params::nanos_param,
     response::{Envelope, IndexStats, QueryData, QueryResult},
     session::Session,
-    table, terminal,
+    table,
     time::Range,
 };
 
@@ -26,22 +24,25 @@ pub(crate) async fn run(session: &Session, args: &StatsArgs) -> anyhow::Result<(
     let params = vec![("query", selector), ("start", nanos_param(range.start)), ("end", nanos_param(range.end))];
     let stats: IndexStats = session.client.get("loki/api/v1/index/stats", params).await?;
     let mut text = if session.is_logcli { logcli_text(&stats) } else { text(&stats) };
+    let IndexStats { streams, chunks, bytes, entries } = stats;
+    let mut record = json!({"streams": streams, "chunks": chunks, "entries": entries, "bytes": bytes});
     if let Some(log) = search {
-        text += &format!("matches  {}\n", count(session, &log.filtering(), range).await?);
+        let matches = count(session, &log.filtering(), range).await?;
+        text += &format!("matches  {matches}\n");
+        record["matches"] = matches.into();
     }
-    terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
-    Ok(())
+    session.print([record], text)
 }
 
-async fn count(session: &Session, log: &LogExpr, range: Range) -> anyhow::Result<String> {
+async fn count(session: &Session, log: &LogExpr, range: Range) -> anyhow::Result<u64> {
     if range.end <= range.start {
-        return Ok("0".to_owned());
+        return Ok(0);
     }
     let (query, time) = count_query(log, range);
     let params = vec![("query", query), ("time", nanos_param(time))];
     let response: Envelope<QueryData> = session.client.get("loki/api/v1/query", params).await?;
     let QueryResult::Vector(samples) = response.data.result else { anyhow::bail!("the server has sent no count") };
-    Ok(samples.first().map_or("0", |sample| &sample.value.1).to_owned())
+    Ok(samples.first().map_or(Ok(0.0), |sample| sample.value.1.parse::<f64>())? as u64)
 }
 
 /// Returns the query that counts the lines in `range`, and the time at which to evaluate it.

@@ -1,6 +1,6 @@
 //! `try-rules`: runs ingestion rules on sample lines, with the distributor's own code.
 
-use std::{collections::BTreeMap, fs, io::Write};
+use std::{collections::BTreeMap, fs};
 
 use anyhow::{Context, anyhow, ensure};
 use serde_json::json;
@@ -9,9 +9,9 @@ use skald_distributor::{Trial, TrialOutcome};
 use skald_files::{Chunk, read_lines, without_ending};
 use skald_http_formats::push::DocumentMapping;
 use skald_limits::Limits;
-use skald_model::{Labels, Timestamp};
+use skald_model::{Labels, TenantId, Timestamp};
 
-use crate::{cli::TryRulesArgs, notes, session::Session, terminal, values::Mode};
+use crate::{cli::TryRulesArgs, notes, session::Session, values::Mode};
 
 /// The tenant of a server with `auth_enabled: false`.
 const DEFAULT_TENANT: &str = "fake";
@@ -42,7 +42,7 @@ pub(crate) fn run(session: &Session, tenant: Option<&str>, args: &TryRulesArgs) 
         };
         let outcome = outcome.map_err(|error| anyhow!("line {number}: {error}"))?;
         idle.retain(|name| !outcome.rules.contains(name));
-        Ok(terminal::stdout().write_all(describe(session.mode, number, &outcome).as_bytes())?)
+        session.print([record(&outcome)], describe(session.mode, number, &outcome))
     })?;
     if !idle.is_empty() {
         session.notes.print(&format!("rules without effect on these lines: {}", idle.join(", ")));
@@ -61,8 +61,7 @@ fn tenant_limits(config: &Config, tenant: &str, args: &TryRulesArgs) -> anyhow::
     let config = Config { auth_enabled: config.auth_enabled || args.config_file.is_none(), ..config.clone() };
     let (table, warnings) = overrides::parse(&name, &text, &config)?;
     warnings.iter().for_each(|warning| notes::print(&format!("warning: {warning}")));
-    let own = table.tenants().find(|(id, _)| id.as_str() == tenant).map(|(_, limits)| Limits::clone(limits));
-    Ok(own.unwrap_or_else(|| config.limits_config.clone()))
+    Ok(Limits::clone(table.for_tenant(&TenantId::new(tenant).context("--org-id")?)))
 }
 
 fn each_line(
@@ -76,16 +75,17 @@ fn each_line(
     args.files.iter().try_for_each(|file| read_lines(file, |text| session.notes.print(text), &mut each_of))
 }
 
+fn record(TrialOutcome { rules, row }: &TrialOutcome) -> serde_json::Value {
+    let Some(row) = row else { return json!({"rules": rules, "dropped": true}) };
+    let labels: BTreeMap<_, _> = row.labels.iter().collect();
+    let metadata: BTreeMap<_, _> = row.metadata.iter().collect();
+    json!({"rules": rules, "labels": labels, "line": row.line, "metadata": metadata})
+}
+
 fn describe(mode: Mode, number: i64, TrialOutcome { rules, row }: &TrialOutcome) -> String {
     match (mode, row) {
         (Mode::Raw, None) => String::new(),
         (Mode::Raw, Some(row)) => format!("{}\n", row.line),
-        (Mode::Jsonl, None) => format!("{}\n", json!({"rules": rules, "dropped": true})),
-        (Mode::Jsonl, Some(row)) => {
-            let labels: BTreeMap<_, _> = row.labels.iter().collect();
-            let metadata: BTreeMap<_, _> = row.metadata.iter().collect();
-            format!("{}\n", json!({"rules": rules, "labels": labels, "line": row.line, "metadata": metadata}))
-        }
         (_, None) => format!("{number}: dropped by {}\n", rules.last().map_or("", String::as_str)),
         (_, Some(row)) => {
             let effect =

@@ -1,21 +1,15 @@
 //! `usage`: shows bytes received, stored and read, and the patterns with the most bytes.
 
-use std::io::Write;
-
 use anstyle::Style;
-use serde::Serialize;
 use skald_usage::{Bytes, CostlyPattern, Summary};
 
 use crate::{
     cli::UsageArgs,
-    error::mark_closed_output,
     notes,
     params::{nanos_param, seconds},
     response::Envelope,
     session::Session,
     table::{self, Align, Cell},
-    terminal,
-    values::Mode,
 };
 
 /// Patterns come from this much of the end of the range, because a rule affects only what is still being sent.
@@ -34,7 +28,7 @@ pub(crate) async fn run(session: &Session, args: &UsageArgs) -> anyhow::Result<(
     let path = if args.all_tenants { "tenants/usage" } else { "loki/api/v1/usage" };
     let report: Envelope<Summary> = session.client.get(path, params).await?;
     session.report(&report.warnings, None);
-    print(session, &report.data.rows, &render_table(&report.data, &args.by, session.palette.heading()))?;
+    session.print(&report.data.rows, render_table(&report.data, &args.by, session.palette.heading()))?;
     if args.all_tenants || args.patterns == 0 {
         return Ok(());
     }
@@ -45,22 +39,10 @@ pub(crate) async fn run(session: &Session, args: &UsageArgs) -> anyhow::Result<(
     match session.client.get::<Envelope<Vec<CostlyPattern>>>("loki/api/v1/usage/patterns", params).await {
         Ok(patterns) => {
             session.report(&patterns.warnings, None);
-            print(session, &patterns.data, &render_patterns(&patterns.data, start > range.start))?;
+            session.print(&patterns.data, render_patterns(&patterns.data, start > range.start))?;
         }
         // Patterns need lines, so a limit may refuse them although the report is complete.
         Err(error) => notes::print(&format!("no patterns: {error:#}")),
-    }
-    Ok(())
-}
-
-/// Prints `items` as JSON lines if that is the output mode, and `text` otherwise.
-pub(super) fn print(session: &Session, items: &[impl Serialize], text: &str) -> anyhow::Result<()> {
-    if session.mode != Mode::Jsonl {
-        terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
-        return Ok(());
-    }
-    for item in items {
-        writeln!(terminal::stdout(), "{}", serde_json::to_string(item)?).map_err(mark_closed_output)?;
     }
     Ok(())
 }

@@ -4,20 +4,21 @@ mod file;
 
 use std::{
     collections::BTreeMap,
-    io::{self, IsTerminal, Write},
+    io::{self, IsTerminal},
     path::Path,
 };
 
 use anstyle::Style;
 use anyhow::{anyhow, ensure};
+use serde_json::json;
 use skald_access::{ANY_TENANT, Entry, Holder, PasswordHash, Right, TokenHash, Users, new_token};
 
 use crate::{
     cli::{UserArgs, UsersAddArgs, UsersCommand, UsersTokenArgs},
-    error::{Usage, mark_closed_output},
+    error::Usage,
     notes, secret,
+    session::Session,
     table::{self, Align},
-    terminal,
 };
 use file::UsersFile;
 
@@ -25,19 +26,18 @@ use file::UsersFile;
 ///
 /// # Errors
 /// If the user or the file is invalid.
-pub(crate) fn run(command: &UsersCommand) -> anyhow::Result<()> {
-    let text = match command {
-        UsersCommand::Add(args) => add(args)?,
-        UsersCommand::Remove(args) => return UsersFile::edit(&args.file, args.holder.get(), |_| None),
-        UsersCommand::Password(args) => return set_password(args),
-        UsersCommand::Token(args) => set_token(args)?,
-        UsersCommand::List(args) => list(&args.file)?,
-    };
-    Ok(terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?)
+pub(crate) fn run(session: &Session, command: &UsersCommand) -> anyhow::Result<()> {
+    match command {
+        UsersCommand::Add(args) => add(session, args),
+        UsersCommand::Remove(args) => UsersFile::edit(&args.file, args.holder.get(), |_| None),
+        UsersCommand::Password(args) => set_password(args),
+        UsersCommand::Token(args) => set_token(session, args),
+        UsersCommand::List(args) => list(session, &args.file),
+    }
 }
 
-/// Returns the text to print: the entry, or with `--file` the token if there is one.
-fn add(args: &UsersAddArgs) -> anyhow::Result<String> {
+/// Prints the entry, or with `--file` the token if there is one.
+fn add(session: &Session, args: &UsersAddArgs) -> anyhow::Result<()> {
     let token = new_token(rand::random());
     let mut entry = Entry {
         tenants: args.tenants.clone(),
@@ -64,10 +64,14 @@ fn add(args: &UsersAddArgs) -> anyhow::Result<String> {
         if args.token {
             notes::print(&format!("The token, which is not shown again: {token}"));
         }
-        return Ok(entry.to_yaml());
+        return session.print([&entry], entry.to_yaml());
     };
     UsersFile::append(file, entry)?;
-    Ok(if args.token { format!("{token}\n") } else { String::new() })
+    if args.token { print_token(session, &token) } else { Ok(()) }
+}
+
+fn print_token(session: &Session, token: &str) -> anyhow::Result<()> {
+    session.print([json!({"token": token})], format!("{token}\n"))
 }
 
 /// Warns of selectors that close all other tenants, because the server cannot tell their tenant from a mistyped one.
@@ -87,8 +91,8 @@ fn set_password(UserArgs { name, file }: &UserArgs) -> anyhow::Result<()> {
     UsersFile::edit(file, Holder::User(name), |entry| Some(Entry { password, ..entry }))
 }
 
-/// Returns the text to print: the new token, if there is one.
-fn set_token(args: &UsersTokenArgs) -> anyhow::Result<String> {
+/// Prints the new token, if there is one.
+fn set_token(session: &Session, args: &UsersTokenArgs) -> anyhow::Result<()> {
     let token = (!args.drop_old).then(|| new_token(rand::random()));
     UsersFile::edit(&args.target.file, Holder::User(&args.target.name), |mut entry| {
         entry.tokens.extend(token.iter().map(|token| TokenHash::of(token.as_bytes()).to_string()));
@@ -97,7 +101,7 @@ fn set_token(args: &UsersTokenArgs) -> anyhow::Result<String> {
         }
         Some(entry)
     })?;
-    Ok(token.map(|token| token + "\n").unwrap_or_default())
+    token.map_or(Ok(()), |token| print_token(session, &token))
 }
 
 fn password() -> anyhow::Result<PasswordHash> {
@@ -123,7 +127,7 @@ fn selectors(options: &[String]) -> anyhow::Result<BTreeMap<String, String>> {
     Ok(selectors)
 }
 
-fn list(path: &Path) -> anyhow::Result<String> {
+fn list(session: &Session, path: &Path) -> anyhow::Result<()> {
     let mut file = UsersFile::read(path)?;
     if !file.entries.is_empty() {
         file.check()?;
@@ -131,7 +135,9 @@ fn list(path: &Path) -> anyhow::Result<String> {
     file.entries.sort_by(|a, b| a.holder().cmp(&b.holder()));
     file.entries.iter().for_each(warn_of_unlisted_tenants);
     let headings = ["NAME", "TENANTS", "RIGHTS", "SELECTORS"].map(|head| (head, Align::Left));
-    Ok(table::render(&headings, &file.entries.iter().filter_map(row).collect::<Vec<_>>(), Style::new()))
+    let text = table::render(&headings, &file.entries.iter().filter_map(row).collect::<Vec<_>>(), Style::new());
+    let without_hashes = file.entries.into_iter().map(|entry| Entry { password: None, tokens: Vec::new(), ..entry });
+    session.print(without_hashes, text)
 }
 
 fn row(entry: &Entry) -> Option<Vec<table::Cell>> {

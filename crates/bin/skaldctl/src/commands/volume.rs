@@ -1,18 +1,17 @@
 //! `volume`: shows bytes of lines by label, in total or over time.
 
-use std::{io::Write, time::Duration};
+use std::time::Duration;
 
 use anstyle::Style;
 
 use crate::{
     cli::{OutputArgs, VolumeArgs},
-    error::mark_closed_output,
     output::Printer,
     params::{nanos_param, seconds},
+    printout::NO_RECORDS,
     response::{Envelope, QueryData, QueryResult, Sample},
     session::Session,
     table::{self, Align, Cell},
-    terminal,
     values::Mode,
 };
 
@@ -52,8 +51,7 @@ pub(crate) async fn run(session: &Session, args: &VolumeArgs) -> anyhow::Result<
     session.report(&response.warnings, response.data.stats.as_ref());
     match &response.data.result {
         QueryResult::Vector(samples) if session.mode == Mode::Default && !session.is_logcli => {
-            let text = text(session, samples);
-            terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
+            session.print(NO_RECORDS, text(session, samples))?;
         }
         result => Printer::to_stdout(session, &OutputArgs::default()).metric(result)?,
     }

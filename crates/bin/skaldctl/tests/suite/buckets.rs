@@ -83,6 +83,8 @@ async fn intact_bucket_passes() {
         last,
         "80 lines in 2 objects can be read; 0 missing, 0 damaged, 0 orphaned, 0 windows overlap, 1 not folded yet"
     );
+    let summary = bucket.run("bucket verify -o jsonl").await.records().pop().unwrap();
+    assert!(summary["kind"] == "summary" && summary["lines"] == 80 && summary["not_folded"] == 1, "{summary}");
     let quick = bucket.run("bucket verify --quick").await;
     assert!(quick.code == Some(0) && quick.stdout.contains("80 lines in 2 objects are named"), "{quick:?}");
 }
@@ -117,6 +119,9 @@ async fn damage_is_found_named_and_repaired() {
         assert_eq!(run.stderr.contains("error: lines are lost"), [FOLDED, &flushed].contains(&key), "{run:?}");
         assert_eq!(bucket.run("bucket verify --quick").await.code == Some(1), quick_detects, "{key}");
 
+        let records = bucket.run("bucket verify -o jsonl").await.records();
+        assert!(records[0]["key"] == key && message.starts_with(records[0]["kind"].as_str().unwrap()), "{records:?}");
+
         let before = bucket.store.list("", None, 100).await.unwrap();
         let plan = bucket.run("bucket repair").await;
         let rows = if [FOLDED, &flushed].contains(&key) { "gives up 40 lines" } else { "gives up no lines" };
@@ -124,6 +129,8 @@ async fn damage_is_found_named_and_repaired() {
             plan.code == Some(0) && [key, rows, "--apply"].iter().all(|part| plan.stdout.contains(part)),
             "{plan:?}"
         );
+        let summary = bucket.run("bucket repair -o jsonl").await.records().pop().unwrap();
+        assert_eq!(summary["lines_given_up"], if rows.contains("40") { 40 } else { 0 });
         assert_eq!(bucket.store.list("", None, 100).await.unwrap(), before, "a plan changes nothing");
         let applied = bucket.run("bucket repair --apply").await;
         assert_eq!(applied.code, Some(0), "{applied:?}");
@@ -175,6 +182,8 @@ async fn any_object_can_be_inspected() {
     for (words, message) in cases {
         let run = bucket.run(&words).await;
         assert!(run.code == Some(0) && run.stdout.contains(message), "{words}: {run:?}");
+        let records = bucket.run(&format!("{words} -o jsonl")).await.records();
+        assert!(!records.is_empty() && records.iter().all(|record| record["kind"].is_string()), "{words}: {records:?}");
     }
     let run = bucket.run("catalog inspect seg/0/none").await;
     assert!(run.code == Some(1) && run.stderr.contains("the bucket has no such object"), "{run:?}");
@@ -196,7 +205,7 @@ async fn the_bucket_of_a_configuration() {
 async fn compact_calls_the_compactor() {
     let server = Server::start([(200, r#"{"folds":2}"#), (204, ""), (500, "no")]).await;
     let run = server.run(&["bucket", "compact", "--wait"], b"").await;
-    assert!(run.code == Some(0) && run.stdout.contains(r#""folds":2"#), "{run:?}");
+    assert!(run.code == Some(0) && run.stdout == "WORK   COUNT\nfolds      2\n", "{run:?}");
     assert!(server.run(&["bucket", "compact", "--wait"], b"").await.stderr.contains("nothing to do"));
     assert_eq!(server.run(&["bucket", "compact"], b"").await.code, Some(1));
     assert!(server.received().iter().all(|request| request.uri == "/compactor/run"));

@@ -9,6 +9,7 @@ mod deleting;
 mod erasure;
 mod exploring;
 mod importing;
+mod json_lines;
 mod logcli;
 mod pushing;
 mod querying;

@@ -18,6 +18,14 @@ pub(crate) struct Run {
     pub(crate) stderr: String,
 }
 
+impl Run {
+    /// The JSON lines of stdout, each of which must be an object.
+    pub(crate) fn records(&self) -> Vec<serde_json::Value> {
+        let parse = |line| serde_json::from_str::<serde_json::Value>(line).ok().filter(serde_json::Value::is_object);
+        self.stdout.lines().map(|line| parse(line).unwrap_or_else(|| panic!("no JSON lines: {self:?}"))).collect()
+    }
+}
+
 /// A command for the binary, with a cleared environment.
 pub(crate) fn command(args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_skaldctl"));

@@ -43,9 +43,12 @@ async fn a_tenant_with_its_own_rules_keeps_the_common_masks() {
     let [config, overrides] = ["skald.yaml", "overrides.yaml"].map(|name| dir.path().join(name).display().to_string());
     std::fs::write(&config, CONFIG).unwrap();
     let own = "{name: own, action: replace, regex: '[*]', replacement: masked}";
-    std::fs::write(&overrides, format!("overrides: {{t: {{ingestion_rules: [{own}]}}}}")).unwrap();
-    let files = ["--config.file", &config, "--overrides", &overrides];
-    let arguments = [&["--org-id=t", "try-rules", "-l", "a=1", "-oraw"][..], &files].concat();
-    let run = finish(command(&arguments), b"/up pw=x").await;
-    assert_eq!(run.stdout, "/up pw=masked\n", "{}", run.stderr);
+    let rules = format!("{{ingestion_rules: [{own}]}}");
+    for text in [format!("overrides: {{t: {rules}}}"), format!("defaults: {rules}")] {
+        std::fs::write(&overrides, &text).unwrap();
+        let files = ["--config.file", &config, "--overrides", &overrides];
+        let arguments = [&["--org-id=t", "try-rules", "-l", "a=1", "-oraw"][..], &files].concat();
+        let run = finish(command(&arguments), b"/up pw=x").await;
+        assert_eq!(run.stdout, "/up pw=masked\n", "{text}: {}", run.stderr);
+    }
 }

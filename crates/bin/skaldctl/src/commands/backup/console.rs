@@ -1,31 +1,32 @@
 //! Output of the backup commands, around their progress bar.
 
-use std::io::{self, Write};
-
+use serde::Serialize;
 use skald_backup::Fault;
 
 use crate::{
-    error::mark_closed_output,
     notes::{self, Notes},
+    printout::Printout,
     progress::Progress,
-    terminal,
+    values::Mode,
 };
 
 pub(super) struct Console {
     progress: Progress,
     notes: Notes,
+    mode: Mode,
 }
 
 impl Console {
-    pub(super) fn new(notes: Notes) -> Self {
+    pub(super) fn new(notes: Notes, mode: Mode) -> Self {
         let progress = Progress::new(notes, false);
         progress.begin("listing", 0);
-        Self { progress, notes }
+        Self { progress, notes, mode }
     }
 
-    /// Prints a line on stdout.
-    pub(super) fn result(&self, text: &str) -> io::Result<()> {
-        self.progress.suspend(|| writeln!(terminal::stdout(), "{}", text.trim_end())).map_err(mark_closed_output)
+    /// Prints a result on stdout, as `text` or as its `records`.
+    pub(super) fn result(&self, records: impl IntoIterator<Item: Serialize>, text: String) -> anyhow::Result<()> {
+        let printout = Printout::new(self.mode, records, text);
+        self.progress.suspend(|| printout.print())
     }
 
     /// Prints a line on stderr, unless quiet.

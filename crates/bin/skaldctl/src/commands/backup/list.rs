@@ -71,15 +71,11 @@ pub(super) async fn run(
 }
 
 fn print(session: &Session, console: &Console, backups: &[Listed]) -> anyhow::Result<()> {
-    match session.mode {
-        Mode::Default => {
-            let rows: Vec<_> = backups.iter().map(row).collect();
-            console.result(&table::render(&HEADINGS, &rows, session.palette.heading()))?;
-        }
-        Mode::Raw => backups.iter().try_for_each(|backup| console.result(&backup.id))?,
-        Mode::Jsonl => backups.iter().try_for_each(|backup| console.result(&serde_json::to_string(backup)?))?,
-    }
-    Ok(())
+    let text = match session.mode {
+        Mode::Raw => backups.iter().map(|backup| format!("{}\n", backup.id)).collect(),
+        _ => table::render(&HEADINGS, &Vec::from_iter(backups.iter().map(row)), session.palette.heading()),
+    };
+    console.result(backups, text)
 }
 
 fn row(backup: &Listed) -> Vec<Cell> {

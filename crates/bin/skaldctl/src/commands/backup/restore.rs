@@ -2,6 +2,7 @@
 
 use anstyle::Style;
 use anyhow::{Context, ensure};
+use serde_json::json;
 use skald_backup::{LineCounts, Merged, Repository, Restored, Selection};
 use skald_catalog::DeleteRequest;
 use skald_model::{TenantId, Timestamp};
@@ -65,11 +66,9 @@ fn resolve(session: &Session, moment: Option<&Moment>) -> anyhow::Result<Option<
 
 fn report_whole(console: &Console, id: &str, restored: &Restored) -> anyhow::Result<()> {
     let Restored { manifest, skipped, deletes, expiring } = restored;
-    console.result(&format!(
-        "restored {id}: {} objects, {}",
-        manifest.object_count() - skipped.len(),
-        table::bytes(manifest.bytes())
-    ))?;
+    let (objects, bytes) = (manifest.object_count() - skipped.len(), manifest.bytes());
+    let record = json!({"kind": "backup", "id": id, "objects": objects, "bytes": bytes});
+    console.result([record], format!("restored {id}: {objects} objects, {}\n", table::bytes(bytes)))?;
     deletes.iter().for_each(|request| report_delete(console, request));
     for tenant in expiring {
         console.warning(&format!(
@@ -94,13 +93,20 @@ fn report_merge(
     merged: &Merged,
 ) -> anyhow::Result<()> {
     let rows: Vec<_> = merged.lines.iter().map(row).collect();
-    console.result(&table::render(&HEADINGS, &rows, session.palette.heading()))?;
+    let records = merged.lines.iter().map(|(tenant, lines)| {
+        json!({
+            "kind": "tenant", "tenant": tenant.as_str(), "restored": lines.restored, "present": lines.present,
+            "deleted": lines.deleted, "expired": lines.expired,
+        })
+    });
+    console.result(records, table::render(&HEADINGS, &rows, session.palette.heading()))?;
     for key in &merged.cured {
-        console.result(&format!("cured {key}"))?;
+        console.result([json!({"kind": "cured", "key": key})], format!("cured {key}\n"))?;
     }
     if selection.rules {
-        console.result(&format!("rule groups added: {}", merged.rule_groups))?;
-        console.result(&format!("saved searches added: {}", merged.searches))?;
+        let (groups, searches) = (merged.rule_groups, merged.searches);
+        let record = json!({"kind": "rules", "rule_groups": groups, "searches": searches});
+        console.result([record], format!("rule groups added: {groups}\nsaved searches added: {searches}\n"))?;
     }
     merged.deletes.values().for_each(|request| report_delete(console, request));
     for tenant in selection.tenants.iter().filter(|tenant| !merged.lines.contains_key(*tenant)) {

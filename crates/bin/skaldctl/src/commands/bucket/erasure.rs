@@ -5,15 +5,17 @@
 mod objects;
 mod scan;
 
-use std::io::{self, IsTerminal, Read, Write};
+use std::io::{self, IsTerminal, Read};
 
 use anyhow::{Context, anyhow, bail, ensure};
+use serde_json::json;
 use skald_catalog::{Catalog, DeleteLedger, SHARD_ZERO};
 use skald_logql::{Pipeline, parse_log_selector_allow_empty};
 use skald_model::{TenantId, Timestamp};
 
 use self::scan::Search;
-use crate::{bucket, cli::BucketArgs, error::Usage, session::Session, table::counted, terminal};
+use super::text::finding;
+use crate::{bucket, cli::BucketArgs, error::Usage, printout::Printout, session::Session, table::counted};
 
 /// More than the parser accepts, so that a longer input is refused rather than cut.
 const INPUT_BYTES_MAX: u64 = 1 << 20;
@@ -30,24 +32,29 @@ pub(super) async fn verify(session: &Session, bucket: &BucketArgs, tenant: &Tena
     let search = read_search(session, tenant)?;
     let scans = objects::scan_all(session.notes, &catalog, &search).await.context("the erasure is not proven")?;
 
-    let mut text = String::new();
+    let mut parts = Vec::new();
     let (mut lines, mut matches, mut holding, mut unreadable) = (0, 0, 0, 0);
     for (key, scan) in &scans {
         lines += scan.lines;
         matches += scan.matches;
         if scan.matches > 0 {
             holding += 1;
-            text += &format!("found        {key}: {}\n", counted(scan.matches, "line"));
+            parts.push(finding(session, "found", key, counted(scan.matches, "line"), &[]));
         }
         if let Some(fault) = &scan.fault {
             unreadable += 1;
-            text += &format!("unreadable   {key}: {fault}\n");
+            parts.push(finding(session, "unreadable", key, fault, &[]));
         }
     }
     let (stored, objects) = (counted(lines, "stored line"), counted(scans.len(), "object"));
-    text += &format!("the query matches {matches} of {stored} of {tenant}, in {holding} of {objects}\n{NOT_CHECKED}");
+    let text = format!("the query matches {matches} of {stored} of {tenant}, in {holding} of {objects}\n{NOT_CHECKED}");
+    let record = json!({
+        "kind": "summary", "tenant": tenant.as_str(), "lines": lines, "matches": matches, "objects": scans.len(),
+        "objects_with_matches": holding, "unreadable": unreadable,
+    });
+    parts.push(Printout::new(session.mode, [record], text));
     // A closed pipe must not pass for an erasure.
-    terminal::stdout().write_all(text.as_bytes()).context("the result cannot be printed")?;
+    Printout::from_iter(parts).write().context("the result cannot be printed")?;
 
     if matches > 0 {
         bail!("the bucket still holds {} of the query", counted(matches, "line"));

@@ -1,16 +1,17 @@
 //! `bucket repair`: shows how a damaged bucket would be repaired, and does it with `--apply`.
 
-use std::{io::Write as _, sync::Arc};
+use std::sync::Arc;
 
 use anyhow::Context;
+use serde_json::json;
 use skald_catalog::{Action, Catalog, Repair, SHARD_ZERO, Step};
 use skald_runtime::Clock;
 
 use super::{
     examine::{Findings, examine},
-    text::{extent_lines, print, repair_command},
+    text::{finding, repair_command},
 };
-use crate::{bucket, cli::RepairArgs, session::Session, terminal};
+use crate::{bucket, cli::RepairArgs, printout::Printout, session::Session};
 
 /// Runs `bucket repair`.
 ///
@@ -29,27 +30,33 @@ pub(crate) async fn repair(session: &Session, args: &RepairArgs) -> anyhow::Resu
     let Findings { mut audit, damaged, .. } = examine(session, &repair.catalog, args.check.quick).await?;
     audit.losses.extend(damaged);
     let steps = repair.plan(&audit).await?;
+    let given_up = steps.iter().flat_map(Step::given_up).map(|extent| extent.rows).sum::<Option<u64>>();
+    let record = |is_applied: bool| {
+        [json!({"kind": "summary", "steps": steps.len(), "lines_given_up": given_up, "applied": is_applied})]
+    };
     if steps.is_empty() {
-        return print("there is nothing to repair\n");
+        return session.print(record(false), "there is nothing to repair\n");
     }
-    let plan: String = steps.iter().map(describe).collect();
+    let (plan, summary) = (Printout::from_iter(steps.iter().map(|step| describe(session, step))), summary(given_up));
     if !args.apply {
+        plan.print()?;
         let command = repair_command(&args.check.bucket);
-        return print(&format!("{plan}{}; nothing was changed. To apply it: {command} --apply\n", summary(&steps)));
+        return session
+            .print(record(false), format!("{summary}; nothing was changed. To apply it: {command} --apply\n"));
     }
     // A closed pipe must not pass for a finished repair.
-    terminal::stdout().write_all(plan.as_bytes()).context("nothing was changed")?;
+    plan.write().context("nothing was changed")?;
     for step in &steps {
         repair.apply(step).await.with_context(|| format!("the repair stopped at {}, and can be repeated", step.key))?;
     }
-    print(&format!("{}; it is applied\n", summary(&steps)))?;
+    let mut text = format!("{summary}; it is applied\n");
     if steps.iter().any(|step| matches!(step.action, Action::Refer(_) | Action::Requeue(_))) {
-        print("a compactor does the rest; to wait for it: skaldctl bucket compact --wait\n")?;
+        text += "a compactor does the rest; to wait for it: skaldctl bucket compact --wait\n";
     }
-    Ok(())
+    session.print(record(true), text)
 }
 
-fn describe(step: &Step) -> String {
+fn describe(session: &Session, step: &Step) -> Printout {
     let (verb, detail) = match &step.action {
         Action::Rebuild => ("rebuild", "from the directories of the objects".to_owned()),
         Action::Fix(flaw) if !flaw.has_copy() => ("remove", "it has no copy, and no lines depend on it".to_owned()),
@@ -64,11 +71,11 @@ fn describe(step: &Step) -> String {
         Action::GiveUp(_) => ("give up", "these lines cannot be read; copies in other objects are kept".to_owned()),
         Action::Requeue(objects) => ("requeue", format!("{} unread objects move into a new log", objects.len())),
     };
-    format!("{verb:<13}{}: {detail}\n{}", step.key, extent_lines(step.given_up()))
+    finding(session, verb, &step.key, detail, step.given_up())
 }
 
-fn summary(steps: &[Step]) -> String {
-    match steps.iter().flat_map(Step::given_up).map(|extent| extent.rows).sum::<Option<u64>>() {
+fn summary(given_up: Option<u64>) -> String {
+    match given_up {
         Some(0) => "the plan gives up no lines".to_owned(),
         Some(rows) => format!("the plan gives up {rows} lines"),
         None => "the plan gives up an unknown number of lines".to_owned(),

@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use jiff::tz::TimeZone;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 use tokio::time::{Instant, sleep_until};
 
 use crate::{
-    cli::RewriteArgs, client::Params, error::Usage, session::Session, table, time::rfc3339_nanos, values::Moment,
+    cli::RewriteArgs, client::Params, error::Usage, printout::Printout, session::Session, table, time::rfc3339_nanos,
+    values::Moment,
 };
 
 const PATH: &str = "compactor/rewrite";
@@ -27,7 +29,7 @@ struct Progress {
     is_lost: bool,
 }
 
-#[derive(Clone, Copy, Debug, Deserialize)]
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 struct Amount {
     sections: u64,
     stored_bytes: u64,
@@ -49,11 +51,14 @@ pub(crate) async fn rewrite(session: &Session, args: &RewriteArgs) -> anyhow::Re
     let progress =
         if args.check { session.client.get(PATH, params).await? } else { run(session, args, &params).await? };
     let Progress { format, done, left, unfolded, unreadable, .. } = progress;
-    println!("in segment format {format}: {done}");
+    let mut text = format!("in segment format {format}: {done}\n");
     let others = [("in another format", left), ("flushed in another format", unfolded), ("unreadable", unreadable)];
     for (name, amount) in others.iter().filter(|(_, amount)| amount.sections > 0) {
-        println!("{name}: {amount}");
+        text += &format!("{name}: {amount}\n");
     }
+    let record = json!({"format": format, "done": done, "left": left, "unfolded": unfolded, "unreadable": unreadable});
+    // A closed pipe must not hide the verdict.
+    Printout::new(session.mode, [record], text).write()?;
     ensure!(unreadable.sections == 0, "some objects cannot be read; see `skaldctl bucket verify`");
     if left.sections + unfolded.sections > 0 {
         let remedy = if args.check {

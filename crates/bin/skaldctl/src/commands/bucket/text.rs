@@ -1,18 +1,39 @@
-//! Texts that the commands of `bucket` share.
+//! Output that the commands of `bucket` share.
 
-use std::{io::Write as _, path::Path};
+use std::{fmt::Display, path::Path};
 
+use serde_json::json;
 use skald_catalog::{Extent, LossRecord, LossSubject};
+use skald_model::{TenantId, Timestamp};
 
-use crate::{cli::BucketArgs, error::mark_closed_output, session::Session, terminal, time::rfc3339_millis};
+use crate::{
+    cli::BucketArgs,
+    printout::Printout,
+    session::Session,
+    time::{rfc3339_millis, rfc3339_nanos},
+};
 
-/// One indented line for each extent.
-pub(super) fn extent_lines(extents: &[Extent]) -> String {
+/// A line about the object `key`, and an indented one for each extent. `kind` is a word for its state, or for a repair.
+pub(super) fn finding(
+    session: &Session,
+    kind: &str,
+    key: impl Display,
+    detail: impl Display,
+    extents: &[Extent],
+) -> Printout {
     let lines = extents.iter().map(|extent| match extent.rows {
         Some(rows) => format!("{:15}{rows} lines of {extent}\n", ""),
         None => format!("{:15}lines of {extent}\n", ""),
     });
-    lines.collect()
+    let text = format!("{kind:<13}{key}: {detail}\n{}", lines.collect::<String>());
+    let extents = Vec::from_iter(extents.iter().map(|extent| {
+        let is_known = |time: &Timestamp| ![Timestamp::MIN, Timestamp::MAX].contains(time);
+        let [from, to] = [extent.from, extent.through]
+            .map(|time| is_known(&time).then(|| rfc3339_nanos(time.as_nanos(), &session.zone)));
+        json!({"tenant": extent.tenant.as_ref().map(TenantId::as_str), "from": from, "to": to, "lines": extent.rows})
+    }));
+    let record = json!({"kind": kind, "key": key.to_string(), "detail": detail.to_string(), "extents": extents});
+    Printout::new(session.mode, [record], text)
 }
 
 /// The shell command that plans the repair of this bucket.
@@ -31,13 +52,15 @@ fn quoted(path: &Path) -> String {
 }
 
 /// Describes a loss record, with a line for each of its extents.
-pub(super) fn loss_lines(record: &LossRecord, session: &Session) -> String {
+pub(super) fn loss_lines(record: &LossRecord, session: &Session) -> Printout {
     let at = rfc3339_millis(record.found_at.as_nanos(), &session.zone);
     let state = if record.is_dismissed { "dismissed" } else { record.state.name() };
     let kind = if matches!(record.subject, LossSubject::Gap { .. }) { "gap of " } else { "" };
-    format!("{state:<13}{kind}{}: {}; found at {at}\n{}", record.subject, record.cause, extent_lines(&record.extents))
-}
-
-pub(super) fn print(text: &str) -> anyhow::Result<()> {
-    Ok(terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?)
+    finding(
+        session,
+        state,
+        format!("{kind}{}", record.subject),
+        format!("{}; found at {at}", record.cause),
+        &record.extents,
+    )
 }

@@ -1,25 +1,26 @@
 //! `bucket verify`: checks that every object in the catalog exists and is intact, and summarises the rest of the
 //! bucket.
 
-use std::{collections::HashSet, fmt::Write as _, io::Write as _};
+use std::{collections::HashSet, fmt::Write as _};
 
 use anstyle::Style;
 use anyhow::{bail, ensure};
+use serde_json::json;
 use skald_catalog::{Audit, Catalog, Extent, Loss, LossKind, Role, SHARD_ZERO};
 
 use super::{
     erasure,
     examine::{Findings, examine},
-    text::{extent_lines, loss_lines, repair_command},
+    text::{finding, loss_lines, repair_command},
     window_filters,
 };
 use crate::{
     bucket,
     cli::VerifyArgs,
-    error::{Usage, mark_closed_output},
+    error::Usage,
+    printout::Printout,
     session::Session,
     table::{self, Align},
-    terminal,
     time::rfc3339_millis,
 };
 
@@ -36,15 +37,15 @@ pub(crate) async fn verify(session: &Session, VerifyArgs { tenant, check: args }
     let catalog = Catalog::new(bucket::open(&args.bucket)?, SHARD_ZERO);
     let findings = examine(session, &catalog, args.quick).await?;
     let audit = &findings.audit;
-    let filters = if args.quick { String::new() } else { window_filters::remarks(&catalog).await? };
-    let text = [
-        problems(&findings),
+    let filters = if args.quick { Printout::default() } else { window_filters::remarks(session, &catalog).await? };
+    let parts = [
+        problems(&findings, session),
         remarks(audit, session),
         filters,
         inventory(audit, session),
-        conclusion(&findings, args.quick),
+        conclusion(&findings, args.quick, session),
     ];
-    terminal::stdout().write_all(text.concat().as_bytes()).map_err(mark_closed_output)?;
+    Printout::from_iter(parts).print()?;
     let missing = objects(&audit.losses);
     let damaged = objects(&findings.damaged);
     if missing + damaged == 0 {
@@ -67,36 +68,47 @@ fn objects(losses: &[Loss]) -> usize {
 }
 
 /// Findings that need repair.
-fn problems(findings: &Findings) -> String {
+fn problems(findings: &Findings, session: &Session) -> Printout {
     let missing = findings.audit.losses.iter().map(|loss| {
         let (word, extents) = match &loss.kind {
             LossKind::Folded(sections) => ("missing", sections.iter().map(Extent::of_section).collect()),
             LossKind::Recorded(record) => ("open", record.extents.clone()),
             _ => ("missing", Vec::new()),
         };
-        format!("{word:<13}{}: {}\n{}", loss.key, loss.reason, extent_lines(&extents))
+        finding(session, word, &loss.key, &loss.reason, &extents)
     });
-    let damaged = findings.damaged.iter().map(|loss| format!("damaged      {}: {}\n", loss.key, loss.reason));
+    let damaged = findings.damaged.iter().map(|loss| finding(session, "damaged", &loss.key, &loss.reason, &[]));
     missing.chain(damaged).collect()
 }
 
 /// Findings that do not fail the verification.
-fn remarks(audit: &Audit, session: &Session) -> String {
+fn remarks(audit: &Audit, session: &Session) -> Printout {
     let history = audit.history.iter().map(|record| loss_lines(record, session));
     let unread = audit.unread.iter().map(|key| {
-        format!("unread       {key}: its log has gone on or ended without it; `skaldctl bucket repair` takes it in\n")
+        finding(
+            session,
+            "unread",
+            key,
+            "its log has gone on or ended without it; `skaldctl bucket repair` takes it in",
+            &[],
+        )
     });
-    let orphans = audit
-        .orphans
-        .iter()
-        .map(|meta| format!("orphaned     {}: {} that no root names\n", meta.key, table::bytes(meta.size)));
+    let orphans = audit.orphans.iter().map(|meta| {
+        finding(session, "orphaned", &meta.key, format!("{} that no root names", table::bytes(meta.size)), &[])
+    });
     let overlaps = audit.overlaps.iter().map(|overlap| {
-        format!("overlapping  {}: {} sections may hold copies of lines\n", overlap.key, overlap.sections)
+        finding(
+            session,
+            "overlapping",
+            &overlap.key,
+            format!("{} sections may hold copies of lines", overlap.sections),
+            &[],
+        )
     });
     history.chain(unread).chain(orphans).chain(overlaps).collect()
 }
 
-fn inventory(audit: &Audit, session: &Session) -> String {
+fn inventory(audit: &Audit, session: &Session) -> Printout {
     let headings = [("OBJECTS", Align::Left), ("COUNT", Align::Right), ("SIZE", Align::Right), ("", Align::Left)];
     let row = |(role, (count, bytes)): (&Role, &(u64, u64))| {
         let (name, meaning) = describe(*role);
@@ -109,7 +121,10 @@ fn inventory(audit: &Audit, session: &Session) -> String {
         let at = rfc3339_millis(root.created_at.as_nanos(), &session.zone);
         writeln!(text, "by root {} of {at}", root.generation).expect("writing to a String does not fail");
     }
-    text
+    let records = audit.roles.iter().map(
+        |(role, (count, bytes))| json!({"kind": "objects", "role": describe(*role).0, "count": count, "bytes": bytes}),
+    );
+    Printout::new(session.mode, records, text)
 }
 
 fn describe(role: Role) -> (&'static str, &'static str) {
@@ -123,17 +138,18 @@ fn describe(role: Role) -> (&'static str, &'static str) {
     }
 }
 
-fn conclusion(findings: &Findings, quick: bool) -> String {
-    let audit = &findings.audit;
+fn conclusion(findings: &Findings, quick: bool, session: &Session) -> Printout {
+    let Findings { audit, rows, .. } = findings;
     let unmerged = audit.roles.get(&Role::Flushed).map_or(0, |(count, _)| *count);
+    let (live, missing, damaged) = (audit.live.len(), objects(&audit.losses), objects(&findings.damaged));
+    let (orphaned, overlaps) = (audit.orphans.len(), audit.overlaps.len());
     let read = if quick { "are named by whole directories" } else { "can be read" };
-    format!(
-        "{} lines in {} objects {read}; {} missing, {} damaged, {} orphaned, {} windows overlap, {unmerged} not folded yet\n",
-        findings.rows,
-        audit.live.len(),
-        objects(&audit.losses),
-        objects(&findings.damaged),
-        audit.orphans.len(),
-        audit.overlaps.len(),
-    )
+    let text = format!(
+        "{rows} lines in {live} objects {read}; {missing} missing, {damaged} damaged, {orphaned} orphaned, {overlaps} windows overlap, {unmerged} not folded yet\n"
+    );
+    let record = json!({
+        "kind": "summary", "lines": rows, "objects": live, "missing": missing, "damaged": damaged,
+        "orphaned": orphaned, "overlapping": overlaps, "not_folded": unmerged,
+    });
+    Printout::new(session.mode, [record], text)
 }

@@ -1,13 +1,13 @@
 //! The verdict on each query of `compare`, and the totals.
 
-use std::{collections::BTreeMap, io::Write};
+use std::collections::BTreeMap;
 
 use anstyle::Style;
 use anyhow::ensure;
 use serde_json::json;
 use skald_compare::{Difference, Query, Response};
 
-use crate::{error::mark_closed_output, session::Session, terminal, values::Mode};
+use crate::{printout::Printout, session::Session, values::Mode};
 
 /// Characters shown of each side of a difference, and how many of them come before the first that differs.
 const SHOWN_CHARS: usize = 300;
@@ -81,13 +81,8 @@ impl<'a> Report<'a> {
     }
 
     pub(super) fn skipped(&mut self, origin: &str, reason: &str) -> anyhow::Result<()> {
-        let text = match self.session.mode {
-            Mode::Default => format!("{:<7} {:>8} {:>8}  {origin}\n{:27}{reason}\n", "skipped", "", "", ""),
-            Mode::Raw | Mode::Jsonl => {
-                format!("{}\n", json!({"result": "skipped", "origin": origin, "reason": reason}))
-            }
-        };
-        self.print(Agreement::Skipped, &text)
+        let text = format!("{:<7} {:>8} {:>8}  {origin}\n{:27}{reason}\n", "skipped", "", "", "");
+        self.print(Agreement::Skipped, json!({"result": "skipped", "origin": origin, "reason": reason}), &text)
     }
 
     pub(super) fn compared(&mut self, query: &Query, [loki, skald]: &[Answer; 2]) -> anyhow::Result<()> {
@@ -96,16 +91,13 @@ impl<'a> Report<'a> {
             self.seconds[0] += loki.seconds;
             self.seconds[1] += skald.seconds;
         }
-        if self.session.mode != Mode::Default {
-            let (path, params) = query.request();
-            let object = json!({
-                "result": verdict.name(), "origin": query.origin, "tenant": query.tenant, "query": query.text,
-                "path": path, "parameters": params.into_iter().skip(1).collect::<BTreeMap<_, _>>(),
-                "loki_seconds": loki.seconds, "skald_seconds": skald.seconds,
-                "difference": difference.map(|difference| json!({"loki": difference.own, "skald": difference.other})),
-            });
-            return self.print(verdict, &format!("{object}\n"));
-        }
+        let (path, params) = query.request();
+        let record = json!({
+            "result": verdict.name(), "origin": query.origin, "tenant": query.tenant, "query": query.text,
+            "path": path, "parameters": params.into_iter().skip(1).collect::<BTreeMap<_, _>>(),
+            "loki_seconds": loki.seconds, "skald_seconds": skald.seconds,
+            "difference": difference.as_ref().map(|difference| json!({"loki": difference.own, "skald": difference.other})),
+        });
         let style = if verdict.is_bad() { self.session.palette.alarm() } else { Style::new() };
         let one_line: Vec<&str> = query.text.lines().map(str::trim).collect();
         let (name, one_line) = (verdict.name(), one_line.join(" "));
@@ -116,14 +108,14 @@ impl<'a> Report<'a> {
                 text += &format!("{:27}{line}\n", "");
             }
         }
-        self.print(verdict, &text)
+        self.print(verdict, record, &text)
     }
 
-    fn print(&mut self, verdict: Agreement, text: &str) -> anyhow::Result<()> {
-        let is_first = self.counts.is_empty() && self.session.mode == Mode::Default;
-        let heading = if is_first { "RESULT    LOKI s  SKALD s  QUERY\n" } else { "" };
+    fn print(&mut self, verdict: Agreement, record: serde_json::Value, text: &str) -> anyhow::Result<()> {
+        let heading = if self.counts.is_empty() { "RESULT    LOKI s  SKALD s  QUERY\n" } else { "" };
         *self.counts.entry(verdict).or_default() += 1;
-        Ok(write!(terminal::stdout(), "{heading}{text}").map_err(mark_closed_output)?)
+        let mode = if self.session.mode == Mode::Raw { Mode::Jsonl } else { self.session.mode };
+        Printout::new(mode, [record], format!("{heading}{text}")).print()
     }
 
     /// Prints the totals.

@@ -1,6 +1,6 @@
 //! `delete create`: counts the lines of a request, and then sends it.
 
-use std::{io::Write, time::Duration};
+use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
 use jiff::tz::TimeZone;
@@ -14,13 +14,13 @@ use super::{
 };
 use crate::{
     cli::{DeleteCreateArgs, OutputArgs, ServerArgs},
-    error::{self, mark_closed_output},
+    error,
     output::Printer,
+    printout::NO_RECORDS,
     session::Session,
     table::counted,
-    terminal,
     time::{Range, rfc3339_nanos},
-    values::{Mode, Moment},
+    values::Moment,
 };
 
 /// The response header with the ID of a new request. Loki sends none.
@@ -51,7 +51,7 @@ pub(super) async fn create(session: &Session, server: &ServerArgs, args: &Delete
     if session.is_logcli {
         send(session, args, range).await?;
         session.notes.print(&format!("a delete request {} is created", describe(range)));
-        return print("Delete request created successfully\n");
+        return session.print(NO_RECORDS, "Delete request created successfully\n");
     }
     // The request hides its lines at once, so they are counted before. No failure of the count prevents it.
     let count = tokio::time::timeout(COUNT_TIMEOUT, count_request(session, args, range, 0)).await;
@@ -96,18 +96,15 @@ fn report(
         Ok(count) => (Some(count.lines), count.gap.clone()),
         Err(failure) => (None, Some(error::text(failure))),
     };
-    if session.mode == Mode::Jsonl {
-        let (start, end) = (utc(range.start), utc(range.end));
-        let object = json!({"request_id": id, "start": start, "end": end, "lines": lines, "count_error": problem});
-        return print(&format!("{object}\n"));
-    }
+    let (start, end) = (utc(range.start), utc(range.end));
+    let record = json!({"request_id": id, "start": start, "end": end, "lines": lines, "count_error": problem});
     let times = describe(range);
     let found = match (lines.map(|lines| counted(lines, "line")), problem) {
         (Some(lines), None) => format!("it covers {lines} {times}"),
         (Some(lines), Some(gap)) => format!("it covers at least {lines} {times}; not all could be counted: {gap}"),
         (None, problem) => format!("its lines {times} could not be counted: {}", problem.unwrap_or_default()),
     };
-    print(&format!("{outcome}\n{found}\n"))
+    session.print([record], format!("{outcome}\n{found}\n"))
 }
 
 fn describe(range: Range) -> String {
@@ -116,8 +113,4 @@ fn describe(range: Range) -> String {
 
 fn utc(nanos: i64) -> String {
     rfc3339_nanos(nanos, &TimeZone::UTC)
-}
-
-fn print(text: &str) -> anyhow::Result<()> {
-    Ok(terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?)
 }

@@ -1,19 +1,16 @@
 //! The report of an import on stdout: a row for each tenant and day as soon as it is finished, then a summary.
 
-use std::{
-    io::{self, Write},
-    time::Duration,
-};
+use std::{io, time::Duration};
 
 use anstyle::Style;
 use indicatif::HumanDuration;
 use jiff::{Span, civil::Date};
-use serde_json::json;
+use serde_json::{Value, json};
 use skald_import::{Amount, ChunkCounts, DayReport, LineCounts, Requests};
 use skald_loki_bucket::DAY_MS;
 use skald_model::{TenantId, TimeRange, Timestamp};
 
-use crate::{error::mark_closed_output, session::Session, table, terminal, values::Mode};
+use crate::{error::mark_closed_output, printout::Printout, session::Session, table, values::Mode};
 
 /// Assumptions of a dry run: uncompressed bytes per second, small chunks per second from an object store, and the
 /// compression of segments.
@@ -38,7 +35,7 @@ pub(super) struct ListedDay {
 }
 
 pub(super) struct Report {
-    is_json: bool,
+    mode: Mode,
     dry_run: bool,
     heading: Style,
     days: Vec<ListedDay>,
@@ -54,23 +51,20 @@ pub(super) struct Report {
 
 impl Report {
     pub(super) fn new(session: &Session, dry_run: bool) -> Self {
-        let (is_json, heading) = (session.mode == Mode::Jsonl, session.palette.heading());
+        let (mode, heading) = (session.mode, session.palette.heading());
         let (days, totals, chunks, lines) = Default::default();
-        Self { is_json, dry_run, heading, days, totals, chunks, lines, damaged: 0, output: Ok(()) }
+        Self { mode, dry_run, heading, days, totals, chunks, lines, damaged: 0, output: Ok(()) }
     }
 
     pub(super) fn add(&mut self, report: &DayReport) {
         let amounts = [report.index, report.chunks, report.skald];
-        if self.is_json {
-            self.print(&json_row(report));
-        } else {
-            if self.days.is_empty() {
-                let (style, columns) = (self.heading, format!("{:>9} {:>12} {:>9}", "STREAMS", "LINES", "BYTES"));
-                let places = format!("{:10}{:>34}{:>34}{:>34}", "", "in Loki's index", "in Loki's chunks", "in Skald");
-                self.print(&format!("{places}\n{style}{:10}  {columns}  {columns}  {columns}  TENANT{style:#}", "DAY"));
-            }
-            self.print(&text_row(&date(report.day), &amounts, report.tenant.as_str()));
+        let mut text = text_row(&date(report.day), &amounts, report.tenant.as_str());
+        if self.days.is_empty() {
+            let (style, columns) = (self.heading, format!("{:>9} {:>12} {:>9}", "STREAMS", "LINES", "BYTES"));
+            let places = format!("{:10}{:>34}{:>34}{:>34}", "", "in Loki's index", "in Loki's chunks", "in Skald");
+            text = format!("{places}\n{style}{:10}  {columns}  {columns}  {columns}  TENANT{style:#}\n{text}", "DAY");
         }
+        self.print(json_row(report), &text);
         self.totals.iter_mut().zip(amounts).for_each(|(total, amount)| *total += amount);
         self.chunks += report.chunk_counts;
         self.lines += report.line_counts;
@@ -80,23 +74,21 @@ impl Report {
 
     /// Prints the summary. Returns the days and the number of damaged objects.
     pub(super) fn finish(&mut self, requests: &Requests, commit_bytes: u64) -> io::Result<(Vec<ListedDay>, u64)> {
-        if self.is_json {
-            let Requests { lists, index_reads, chunk_reads, bytes } = requests;
-            let requests =
-                json!({"lists": lists, "index_reads": index_reads, "chunk_reads": chunk_reads, "bytes": bytes});
-            self.print(&json!({"requests": requests, "damaged_objects": self.damaged}).to_string());
-        } else if self.days.is_empty() {
-            self.print("Loki's index lists no stream of the requested tenants, time and selector.");
+        let text = if self.days.is_empty() {
+            "Loki's index lists no stream of the requested tenants, time and selector.".to_owned()
         } else {
             let work = if self.dry_run { self.forecast(requests, commit_bytes) } else { self.outcome(requests) };
             let ChunkCounts { imported_before, expired, out_of_range, .. } = self.chunks;
-            self.print(&format!(
+            format!(
                 "{}\n\n{work}\nChunks skipped, counted by day: {imported_before} imported earlier, {expired} past \
                  retention, {out_of_range} outside the time range. Damaged objects: {}.",
                 text_row("total", &self.totals, ""),
                 self.damaged
-            ));
-        }
+            )
+        };
+        let Requests { lists, index_reads, chunk_reads, bytes } = requests;
+        let requests = json!({"lists": lists, "index_reads": index_reads, "chunk_reads": chunk_reads, "bytes": bytes});
+        self.print(json!({"requests": requests, "damaged_objects": self.damaged}), &text);
         let days = std::mem::take(&mut self.days);
         match std::mem::replace(&mut self.output, Ok(())) {
             // A closed pipe would turn the exit status into success.
@@ -133,9 +125,9 @@ impl Report {
         )
     }
 
-    fn print(&mut self, text: &str) {
+    fn print(&mut self, record: Value, text: &str) {
         if self.output.is_ok() {
-            self.output = writeln!(terminal::stdout(), "{text}");
+            self.output = Printout::new(self.mode, [record], format!("{text}\n")).write();
         }
     }
 }
@@ -146,11 +138,11 @@ fn text_row(day: &str, amounts: &[Amount; 3], tenant: &str) -> String {
     format!("{day:10}  {}  {tenant}", cells.join("  ")).trim_end().to_owned()
 }
 
-fn json_row(report: &DayReport) -> String {
+fn json_row(report: &DayReport) -> Value {
     let amount = |Amount { streams, lines, bytes }| json!({"streams": streams, "lines": lines, "bytes": bytes});
     let ChunkCounts { pending, pending_bytes, imported_before, expired, out_of_range } = report.chunk_counts;
     let LineCounts { written, duplicates, present, deleted } = report.line_counts;
-    let row = json!({
+    json!({
         "day": date(report.day),
         "tenant": report.tenant.as_str(),
         "index": amount(report.index),
@@ -161,8 +153,7 @@ fn json_row(report: &DayReport) -> String {
             "expired": expired, "out_of_range": out_of_range,
         },
         "line_counts": {"written": written, "duplicates": duplicates, "present": present, "deleted": deleted},
-    });
-    row.to_string()
+    })
 }
 
 /// Formats a day that is counted from 1970.

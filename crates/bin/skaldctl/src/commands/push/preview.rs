@@ -2,10 +2,12 @@
 
 use anstyle::Style;
 use jiff::tz::TimeZone;
+use serde::Serialize;
 use skald_files::{Assumption, Entries, Entry, LeftOut};
 
 use super::summary::Remark;
 use crate::{
+    session::Session,
     table::{self, Align, Cell},
     time,
 };
@@ -24,9 +26,26 @@ const HEADINGS: [(&str, Align); 9] = [
 
 const NOTHING: &str = "-";
 
+/// A file. One that is left out has only notes.
+#[derive(Default, Serialize)]
+struct Row {
+    file: String,
+    service: Option<String>,
+    encoding: Option<String>,
+    time_format: Option<String>,
+    zone: Option<String>,
+    #[serde(skip)]
+    shown_range: [Option<String>; 2],
+    /// In RFC 3339, like `to`.
+    from: Option<String>,
+    to: Option<String>,
+    records: Option<u64>,
+    notes: Vec<String>,
+}
+
 #[derive(Default)]
 pub(super) struct Preview {
-    rows: Vec<Vec<Cell>>,
+    rows: Vec<Row>,
     /// The service, the entries and their range for the next row.
     pub(super) service: Option<String>,
     records: u64,
@@ -47,28 +66,42 @@ impl Preview {
         let (format, assumptions) = (entries.time_format(), entries.assumptions());
         let shown_zone = if assumptions.contains(&Assumption::Zone) { zone_name(zone) } else { "stated" };
         let shown_zone = format.is_some().then(|| shown_zone.to_owned());
-        let show = |nanos| Some(time::zoned(nanos, zone).strftime("%F %T").to_string());
-        let [from, to] = self.range.take().map_or([None, None], |range| range.map(show));
+        let range = self.range.take().map_or([None; 2], |range| range.map(Some));
+        let shown_range = range.map(|nanos| Some(time::zoned(nanos?, zone).strftime("%F %T").to_string()));
+        let [from, to] = range.map(|nanos| Some(time::rfc3339_nanos(nanos?, zone)));
         let assumed = assumptions.iter().filter(|assumption| **assumption != Assumption::Zone);
         let assumed = assumed.map(|assumption| Remark::assumed(assumption, zone_name(zone)).brief());
-        let notes = Vec::from_iter(assumed.chain(remarks.iter().map(Remark::brief))).join("; ");
-        let (encoding, records) = (entries.encoding().to_owned(), std::mem::take(&mut self.records).to_string());
-        self.add(name, [self.service.clone(), Some(encoding), format, shown_zone, from, to, Some(records)], notes);
+        self.rows.push(Row {
+            file: name.to_owned(),
+            service: self.service.clone(),
+            encoding: Some(entries.encoding().to_owned()),
+            time_format: format,
+            zone: shown_zone,
+            shown_range,
+            from,
+            to,
+            records: Some(std::mem::take(&mut self.records)),
+            notes: assumed.chain(remarks.iter().map(Remark::brief)).collect(),
+        });
     }
 
     pub(super) fn leave_out(&mut self, file: &LeftOut) {
-        self.add(&file.name, Default::default(), format!("not sent: {}", file.reason));
+        let notes = vec![format!("not sent: {}", file.reason)];
+        self.rows.push(Row { file: file.name.clone(), notes, ..Row::default() });
     }
 
-    fn add(&mut self, name: &str, decisions: [Option<String>; 7], notes: String) {
-        let cells =
-            [Some(name.to_owned())].into_iter().chain(decisions).chain([Some(notes).filter(|notes| !notes.is_empty())]);
-        self.rows.push(cells.map(|text| (text.unwrap_or_else(|| NOTHING.to_owned()), Style::new())).collect());
+    pub(super) fn print(&self, session: &Session) -> anyhow::Result<()> {
+        let rows = Vec::from_iter(self.rows.iter().map(cells));
+        session.print(&self.rows, table::render(&HEADINGS, &rows, session.palette.heading()))
     }
+}
 
-    pub(super) fn render(&self, heading: Style) -> String {
-        table::render(&HEADINGS, &self.rows, heading)
-    }
+fn cells(row: &Row) -> Vec<Cell> {
+    let Row { file, service, encoding, time_format, zone, shown_range: [from, to], records, notes, .. } = row;
+    let (file, records) = (Some(file.clone()), records.map(|count| count.to_string()));
+    let notes = (!notes.is_empty()).then(|| notes.join("; "));
+    let texts = [&file, service, encoding, time_format, zone, from, to, &records, &notes];
+    texts.map(|text| (text.as_deref().unwrap_or(NOTHING).to_owned(), Style::new())).into()
 }
 
 pub(super) fn zone_name(zone: &TimeZone) -> &str {

@@ -2,14 +2,14 @@
 
 use std::{
     fs,
-    io::Write,
     path::{Path, PathBuf},
 };
 
 use anyhow::{Context, bail};
+use serde_json::json;
 use skald_rules::{RuleFile, RuleGroup, unit::TestFile};
 
-use crate::{error::mark_closed_output, session::Session, table, terminal};
+use crate::{session::Session, table};
 
 /// Reads and checks a rule file.
 pub(super) fn read(path: &Path) -> anyhow::Result<RuleFile> {
@@ -21,22 +21,21 @@ pub(super) fn read(path: &Path) -> anyhow::Result<RuleFile> {
 pub(super) fn check(session: &Session, files: &[PathBuf]) -> anyhow::Result<()> {
     let mut invalid = 0;
     for path in files {
-        let report = match read(path) {
+        let name = path.display().to_string();
+        match read(path) {
             Ok(file) => {
-                let rules: usize = file.groups.iter().map(|group| group.rules.len()).sum();
-                format!(
-                    "{}: ok, {} in {}\n",
-                    path.display(),
-                    table::counted(rules, "rule"),
-                    table::counted(file.groups.len(), "group")
-                )
+                let (rules, groups) =
+                    (file.groups.iter().map(|group| group.rules.len()).sum::<usize>(), file.groups.len());
+                let text =
+                    format!("{name}: ok, {} in {}\n", table::counted(rules, "rule"), table::counted(groups, "group"));
+                session.print([json!({"file": name, "ok": true, "rules": rules, "groups": groups})], text)?;
             }
             Err(error) => {
                 invalid += 1;
-                format!("{error:#}\n")
+                let error = format!("{error:#}");
+                session.print([json!({"file": name, "ok": false, "error": error})], format!("{error}\n"))?;
             }
-        };
-        terminal::stdout().write_all(report.as_bytes()).map_err(mark_closed_output)?;
+        }
     }
     if invalid > 0 {
         bail!("{invalid} of {} cannot be used", table::counted(files.len(), "file"));
@@ -57,19 +56,20 @@ pub(super) fn test(session: &Session, files: &[PathBuf]) -> anyhow::Result<()> {
         }
         for (i, test) in file.tests.iter().enumerate() {
             let name = if test.name.is_empty() { format!("test {}", i + 1) } else { test.name.clone() };
-            let name = format!("{}: {name}", path.display());
             let failures = match test.run(&groups, file.evaluation_interval) {
                 Ok(failures) => failures,
                 Err(error) => vec![format!("{error}\n")],
             };
+            let source = path.display().to_string();
+            let record = json!({"file": source, "test": name, "ok": failures.is_empty(), "failures": failures});
             let report = if failures.is_empty() {
                 passed += 1;
-                format!("{name}: ok\n")
+                format!("{source}: {name}: ok\n")
             } else {
                 failed += 1;
-                format!("{name}: FAILED\n  {}", failures.join("  "))
+                format!("{source}: {name}: FAILED\n  {}", failures.join("  "))
             };
-            terminal::stdout().write_all(report.as_bytes()).map_err(mark_closed_output)?;
+            session.print([record], report)?;
         }
     }
     if failed > 0 {

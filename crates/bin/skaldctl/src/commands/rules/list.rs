@@ -1,18 +1,18 @@
-//! `rules list`: shows a ruler's rules, their state, and whether their alerts arrive.
+//! `rules list` and `rules alerts`: show a ruler's rules, their state, their alerts, and whether those arrive.
 
-use std::io::Write;
+use std::collections::BTreeMap;
 
 use anstyle::Style;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
+use skald_model::Labels;
 
 use crate::{
     cli::RulesListArgs,
-    error::mark_closed_output,
     palette::Palette,
     response::Envelope,
     session::Session,
     table::{self, Align},
-    terminal,
+    time::rfc3339_millis,
 };
 
 #[derive(Debug, Default, Deserialize)]
@@ -38,28 +38,99 @@ struct Group {
     rules: Vec<Rule>,
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default, rename_all(deserialize = "camelCase"))]
 struct Rule {
     name: String,
+    #[serde(rename = "type")]
+    kind: String,
+    query: String,
+    /// Empty for a recording rule.
     state: String,
     health: String,
     last_error: String,
     warning: Option<String>,
-    alerts: Vec<serde::de::IgnoredAny>,
+    alerts: Vec<Alert>,
 }
 
-pub(super) async fn run(session: &Session, args: &RulesListArgs) -> anyhow::Result<()> {
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default, rename_all(deserialize = "camelCase"))]
+struct Alert {
+    state: String,
+    active_at: String,
+    value: String,
+    labels: BTreeMap<String, String>,
+    annotations: BTreeMap<String, String>,
+}
+
+/// A rule or an alert with its group, as a JSON line.
+#[derive(Serialize)]
+struct Record<'a, T> {
+    namespace: &'a str,
+    group: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rule: Option<&'a str>,
+    #[serde(flatten)]
+    item: &'a T,
+}
+
+async fn fetch(session: &Session, args: &RulesListArgs) -> anyhow::Result<Groups> {
     let filter = args.namespace.iter().map(|namespace| ("file", namespace.clone())).collect();
-    let response: Envelope<Groups> = session.client.get("prometheus/api/v1/rules", filter).await?;
-    terminal::stdout()
-        .write_all(text(&response.data.groups, session.palette).as_bytes())
-        .map_err(mark_closed_output)?;
-    session.notes.print(&table::counted(response.data.groups.len(), "group"));
-    for Delivery { receiver, result, time } in &response.data.deliveries {
+    Ok(session.client.get::<Envelope<Groups>>("prometheus/api/v1/rules", filter).await?.data)
+}
+
+fn rules(groups: &[Group]) -> impl Iterator<Item = (&Group, &Rule)> {
+    groups.iter().flat_map(|group| group.rules.iter().map(move |rule| (group, rule)))
+}
+
+/// `rules list`.
+pub(super) async fn run(session: &Session, args: &RulesListArgs) -> anyhow::Result<()> {
+    let Groups { groups, deliveries } = fetch(session, args).await?;
+    let records =
+        rules(&groups).map(|(group, item)| Record { namespace: &group.file, group: &group.name, rule: None, item });
+    session.print(records, text(&groups, session.palette))?;
+    session.notes.print(&table::counted(groups.len(), "group"));
+    for Delivery { receiver, result, time } in &deliveries {
         session.notes.print(&format!("last delivery to {receiver}, at {time}: {result}"));
     }
     Ok(())
+}
+
+/// `rules alerts`.
+pub(super) async fn alerts(session: &Session, args: &RulesListArgs) -> anyhow::Result<()> {
+    let groups = fetch(session, args).await?.groups;
+    let mut records = Vec::new();
+    for (group, rule) in rules(&groups) {
+        let record = |item| Record { namespace: &group.file, group: &group.name, rule: Some(&rule.name), item };
+        records.extend(rule.alerts.iter().map(record));
+    }
+    let headings = ["RULE", "STATE", "SINCE", "VALUE", "LABELS", "ANNOTATIONS"];
+    let headings = headings.map(|head| (head, if head == "VALUE" { Align::Right } else { Align::Left }));
+    let rows = Vec::from_iter(records.iter().map(|record| alert_row(session, record)));
+    session.print(&records, table::render(&headings, &rows, session.palette.heading()))?;
+    session.notes.print(&table::counted(records.len(), "alert"));
+    // Without this, no alerts would pass for good news.
+    let failing = rules(&groups).filter(|(_, rule)| !rule.last_error.is_empty()).count();
+    if failing > 0 {
+        let failing = table::counted(failing, "rule");
+        session.notes.print(&format!("warning: {failing} cannot be evaluated, see `skaldctl rules list`"));
+    }
+    Ok(())
+}
+
+fn alert_row(session: &Session, record: &Record<'_, Alert>) -> Vec<table::Cell> {
+    let Alert { state, active_at, value, labels, annotations } = record.item;
+    let nanos = active_at.parse::<jiff::Timestamp>().ok().and_then(|time| i64::try_from(time.as_nanosecond()).ok());
+    let plain = |text: String| (text, Style::new());
+    vec![
+        plain(record.rule.unwrap_or_default().to_owned()),
+        (state.clone(), if state == "firing" { session.palette.alarm() } else { Style::new() }),
+        plain(nanos.map_or_else(|| active_at.clone(), |nanos| rfc3339_millis(nanos, &session.zone))),
+        // The API writes 3 as `3e+00`.
+        plain(value.parse::<f64>().map_or_else(|_| value.clone(), |number| number.to_string())),
+        plain(Labels::from_pairs(labels).to_string()),
+        plain(Labels::from_pairs(annotations).to_string()),
+    ]
 }
 
 /// One line for each rule.
@@ -84,7 +155,7 @@ fn text(groups: &[Group], palette: Palette) -> String {
             (health, marked(!rule.last_error.is_empty() || rule.warning.is_some())),
         ]
     };
-    let rows: Vec<_> = groups.iter().flat_map(|group| group.rules.iter().map(move |rule| row(group, rule))).collect();
+    let rows: Vec<_> = rules(groups).map(|(group, rule)| row(group, rule)).collect();
     table::render(&headings, &rows, palette.heading())
 }
 

@@ -1,9 +1,11 @@
 //! `rules diff`, `push` and `pull`: comparison and synchronisation of rule files with a server.
 
-use std::{collections::BTreeMap, fs, io::Write, path::Path, time::Duration};
+use std::{collections::BTreeMap, fs, path::Path, time::Duration};
 
 use anyhow::{Context, bail};
 use reqwest::Method;
+use serde::Serialize;
+use serde_json::json;
 use skald_model::ErrorCode;
 use skald_rules::{RuleFile, RuleGroup, check_namespace, escape_within, listing_from_yaml};
 
@@ -11,10 +13,9 @@ use super::files::read;
 use crate::{
     cli::{RulesPullArgs, RulesSyncArgs},
     client::ServerError,
-    error::mark_closed_output,
     params::path_segment,
     session::Session,
-    table, terminal,
+    table,
 };
 
 const API: &str = "loki/api/v1/rules";
@@ -26,7 +27,8 @@ const STEM_BYTES_MAX: usize = 250;
 type Groups = BTreeMap<(String, String), RuleGroup>;
 
 /// A change to a group on the server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
 enum Change {
     Add,
     Replace,
@@ -46,7 +48,7 @@ impl Change {
 /// `rules diff`.
 pub(super) async fn diff(session: &Session, args: &RulesSyncArgs) -> anyhow::Result<()> {
     let (local, changes) = plan(session, args).await?;
-    show(&changes)?;
+    show(session, &changes)?;
     session.notes.print(&format!("{} of {} would change", changes.len(), table::counted(local.len(), "group")));
     Ok(())
 }
@@ -68,7 +70,7 @@ pub(super) async fn push(session: &Session, args: &RulesSyncArgs) -> anyhow::Res
             Change::Add | Change::Replace => (Method::POST, namespace, local[key].to_yaml()),
         };
         session.client.write(method, &path, body).await.with_context(|| format!("{}/{name}", key.0))?;
-        show(&[(key.clone(), *change)])?;
+        show(session, &[(key.clone(), *change)])?;
     }
     session.notes.print(&format!(
         "{} changed, {} unchanged",
@@ -86,20 +88,23 @@ pub(super) async fn pull(session: &Session, args: &RulesPullArgs) -> anyhow::Res
     for (namespace, groups) in remote {
         // Namespaces may hold slashes.
         let path = args.folder.join(format!("{}.yaml", escape_within(&namespace, STEM_BYTES_MAX, path_segment)));
+        let record = json!({"namespace": namespace, "file": path.display().to_string()});
         let text = RuleFile { namespace, groups }.to_yaml();
         fs::write(&path, text).with_context(|| path.display().to_string())?;
-        writeln!(terminal::stdout(), "{}", path.display()).map_err(mark_closed_output)?;
+        session.print([record], format!("{}\n", path.display()))?;
     }
     session.notes.print(&format!("{} written", table::counted(files, "file")));
     Ok(())
 }
 
-fn show(changes: &[((String, String), Change)]) -> anyhow::Result<()> {
+fn show(session: &Session, changes: &[((String, String), Change)]) -> anyhow::Result<()> {
     let line =
         |((namespace, name), change): &((String, String), Change)| format!("{} {namespace}/{name}\n", change.sign());
     let text: String = changes.iter().map(line).collect();
-    terminal::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
-    Ok(())
+    let records = changes
+        .iter()
+        .map(|((namespace, name), change)| json!({"change": change, "namespace": namespace, "group": name}));
+    session.print(records, text)
 }
 
 /// Returns the groups of the files, and the changes that make the server match them.
