@@ -6,7 +6,7 @@ use skald_model::masks::find_map_byte;
 const FIELDS: [&str; 2] = ["LogLevel", "PRIORITY"];
 
 /// Length of the longest of [`NAMES`].
-const NAME_BYTES_MAX: usize = "severitylabel".len();
+const NAME_BYTES_MAX: usize = "syslogseverity".len();
 
 /// What a field may hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,13 +39,14 @@ macro_rules! roles {
 }
 
 roles! {
-    OtherLevel: b"level" | b"lvl" | b"lev" | b"lv" | b"l" | b"loglevel" | b"loglvl" | b"logginglevel"
+    OtherLevel: b"level" | b"lvl" | b"lev" | b"lv" | b"l" | b"loglevel" | b"loglvl" | b"logginglevel" | b"loggerlevel"
         | b"levelname" | b"levellabel" | b"leveltext" | b"levelstr"
-        | b"severity" | b"sev" | b"logseverity" | b"errorseverity" | b"severityname" | b"severitylabel" | b"severitytext";
-    Kind: b"type" | b"logtype" | b"status" | b"result" | b"priority" | b"pri" | b"tags";
+        | b"severity" | b"sev" | b"logseverity" | b"errorseverity" | b"syslogseverity"
+        | b"severitylevel" | b"severityname" | b"severitylabel" | b"severitytext";
+    Kind: b"type" | b"logtype" | b"eventtype" | b"category" | b"status" | b"result" | b"priority" | b"pri" | b"tags";
     Message: b"msg" | b"message" | b"log" | b"shortmessage" | b"fullmessage" | b"logmessage" | b"textpayload";
     Text: b"m" | b"text" | b"body" | b"event" | b"line" | b"content" | b"description" | b"reason"
-        | b"stderr" | b"exception" | b"stack" | b"stacktrace";
+        | b"data" | b"raw" | b"payload" | b"output" | b"stderr" | b"exception" | b"stack" | b"stacktrace";
     Error: b"error" | b"err" | b"errormessage" | b"errormsg" | b"errmsg";
 }
 
@@ -140,21 +141,32 @@ impl<'n> Keys<'n> {
 
     /// Returns false if no word before a `=` has a role that `accepts`.
     #[inline]
-    pub(super) fn may_be_in_pairs(&self, text: &[u8], mut accepts: impl FnMut(Role) -> bool) -> bool {
-        let mut after_previous = 0;
-        let accepted_key = |equals: usize| {
-            // A key cannot contain `=`. Searching further back would be quadratic on a line full of them.
-            let start = std::mem::replace(&mut after_previous, equals + 1);
-            let before = Some(&text[start..equals]).filter(|before| self.endings.may_end(before))?;
-            let key = match before.iter().rposition(|&byte| byte <= b' ') {
-                Some(blank) => &before[blank + 1..],
-                None if start == 0 => before,
-                None => return None,
-            };
-            accepts(self.role(key)?).then_some(())
-        };
-        find_map_byte(text, b'=', accepted_key).is_some()
+    pub(super) fn may_be_in_pairs(&self, text: &[u8], accepts: impl Fn(Role) -> bool) -> bool {
+        has_word_before_equals(text, &self.endings, |key| self.role(key).is_some_and(&accepts))
     }
+
+    /// Like [`Self::may_be_in_pairs`] for [`Role::Level`], but quicker.
+    #[inline]
+    pub(super) fn may_have_level_pair(&self, text: &[u8]) -> bool {
+        has_word_before_equals(text, &self.level_endings, |key| self.is_level(key))
+    }
+}
+
+#[inline]
+fn has_word_before_equals(text: &[u8], endings: &Endings, accepts: impl Fn(&[u8]) -> bool) -> bool {
+    let mut after_previous = 0;
+    let accepted_key = |equals: usize| {
+        // A key cannot contain `=`. Searching further back would be quadratic on a line full of them.
+        let start = std::mem::replace(&mut after_previous, equals + 1);
+        let before = Some(&text[start..equals]).filter(|before| endings.may_end(before))?;
+        let key = match before.iter().rposition(|&byte| byte <= b' ') {
+            Some(blank) => &before[blank + 1..],
+            None if start == 0 => before,
+            None => return None,
+        };
+        accepts(key).then_some(())
+    };
+    find_map_byte(text, b'=', accepted_key).is_some()
 }
 
 /// Returns the role of the last part of a key such as `app.level` or `Result(error`.

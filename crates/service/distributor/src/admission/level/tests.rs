@@ -373,6 +373,10 @@ fn a_level_word_counts_only_in_a_message() {
         error    exit code 1, stdout="no info", stderr="Error 2003: no route"
         error    sda: sector=7 failed with error 5
         error    /api/cart|ERROR|x
+        error    ERROR:root:user=ann is locked
+        warn     [12:00:00][WARN][pid=7] no error
+        warn     [12:00:00][pid=7][WARN] no error
+        warn     12:00:00|pid=7|WARN|no error
         info     INFO => started
         "#,
     );

@@ -1,7 +1,7 @@
 //! The level of a line that is not JSON. It may have `key=value` pairs, an object or the fields of an access log, in
 //! which a level word is no part of the message.
 
-use std::ops::ControlFlow::Continue;
+use std::ops::{ControlFlow::Continue, Range};
 
 use memchr::memchr3;
 use skald_logql::stage::line_fields::{
@@ -18,21 +18,21 @@ use super::{
 
 impl LevelDetector<'_> {
     pub(super) fn of_text(&self, line: &[u8], nesting: usize) -> Option<Found> {
-        let mut has_other_key = false;
-        let has_level_key = self.keys.may_be_in_pairs(line, |role| {
-            has_other_key |= matches!(role, Role::OtherLevel | Role::Message | Role::Error);
-            role == Role::Level
-        });
-        let of_pair = if has_level_key { self.of_level_pair(line) } else { None };
+        let word = keyword::locate(line);
+        // Most lines have their level before any field, or have neither.
+        let leading = word.filter(|word| is_before_fields(line, word.start));
+        let has_key = match leading {
+            Some(_) => self.keys.may_have_level_pair(line),
+            None => self.keys.may_be_in_pairs(line, |role| !matches!(role, Role::Kind | Role::Text)),
+        };
+        let of_pair = if has_key { self.of_level_pair(line) } else { None };
         if let Some(level) = of_pair.or_else(|| of_priority(line)).or_else(|| headers::cisco(line)) {
             return Some(Found::stated(level));
         }
-        // Most lines have their level before any field, or have neither.
-        match keyword::locate(line) {
-            Some(word) if is_before_fields(line, word.start) => Some(word.found),
-            None if !has_level_key && !has_other_key && first_object(line).is_none() => None,
-            _ => self.of_text_with_fields(&without_colors(line), nesting),
+        if leading.is_some() || word.is_none() && !has_key && first_object(line).is_none() {
+            return leading.map(|word| word.found);
         }
+        self.of_text_with_fields(&without_colors(line), nesting)
     }
 
     /// Returns the word in the first pair that states the level.
@@ -60,7 +60,9 @@ impl LevelDetector<'_> {
         };
         let mut text = line.to_vec();
         let of_request = request.iter().flat_map(|request| request.fields()).map(|(_, place)| place);
-        for place in of_request.chain(own_pairs().map(|(place, _)| place)).chain([object.clone()]) {
+        for place in
+            of_request.chain(own_pairs().map(|(place, pair)| value_of(line, place, &pair))).chain([object.clone()])
+        {
             text[place].fill(b' ');
         }
         let word = keyword::locate(&text);
@@ -81,6 +83,14 @@ impl LevelDetector<'_> {
         let numbered = if object.is_empty() { Numbered::of_logfmt() } else { Numbered::of_json(&line[object.clone()]) };
         self.of_record(walk, numbered, word.map(|word| word.found), nesting)
     }
+}
+
+/// Returns the place of the value of a pair. A header may join it to a level, as in `[pid=7][ERROR]` and `ERROR:root:user=ann`.
+fn value_of(line: &[u8], place: Range<usize>, pair: &Member<'_>) -> Range<usize> {
+    let start = place.start + pair.key.len() + 1;
+    let is_quoted = line[start] == b'"';
+    let len = if is_quoted { None } else { memchr3(b']', b'|', b',', pair.value.text) };
+    start..len.map_or(place.end, |len| start + len)
 }
 
 /// Returns true if no field begins before the end of the word at `start`.
