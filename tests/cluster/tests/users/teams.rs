@@ -136,7 +136,7 @@ impl Team {
             match status {
                 200 => {
                     let result = &serde_json::from_str::<Value>(&text)?["data"]["result"];
-                    ensure!(result[0]["value"][1] == count.to_string(), "{result} in place of {count}");
+                    ensure!(result[0]["value"][1] == json!(count.to_string()), "{result} in place of {count}");
                 }
                 429 => {
                     let code = headers.get("x-skald-error-code").context("no error code")?;
