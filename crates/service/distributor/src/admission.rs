@@ -31,7 +31,6 @@ use skald_model::{
     BatchEncoder, DEMOTED_VALUE, DETECTED_LEVEL, Labels, LabelsBuilder, StreamBatchBuilder, TenantId, Timestamp,
 };
 
-pub use self::level::has_level;
 pub(crate) use self::{
     entries::EntryRules, level::LevelDetector, metadata_budget::MetadataBudget, numbering::Numbering,
     sharding::PlacedBatch, stream_rates::StreamRates, truncation::Truncation,

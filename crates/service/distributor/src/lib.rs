@@ -29,7 +29,6 @@ mod tenants;
 #[cfg(test)]
 mod tests;
 
-pub use admission::has_level;
 pub use pipeline::TimeWitness;
 pub use push::Sender;
 pub use quota::Shares;

@@ -18,8 +18,6 @@ mod tests;
 mod text;
 mod traces;
 
-use std::sync::LazyLock;
-
 use skald_http_formats::push::Origin;
 use skald_limits::Limits;
 use skald_model::level::{self, SPELLING_BYTES_MAX};
@@ -167,12 +165,6 @@ fn after_shape<'a>(text: &'a [u8], shape: &[u8]) -> Option<&'a [u8]> {
     let (start, rest) = text.split_at_checked(shape.len())?;
     let fits = |(byte, wanted): (&u8, &u8)| if *wanted == b'#' { byte.is_ascii_digit() } else { byte == wanted };
     start.iter().zip(shape).all(fits).then_some(rest)
-}
-
-/// Returns whether the default settings find a level in `line`.
-pub fn has_level(line: &[u8]) -> bool {
-    static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| Limits::default().log_level_fields);
-    LevelDetector::new(&NAMES, Origin::Lines).of_line(line) != UNKNOWN
 }
 
 /// Level of an OpenTelemetry severity number. Each level spans four numbers.
