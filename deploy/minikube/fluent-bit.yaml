@@ -1,4 +1,4 @@
-# Values for the chart fluent/fluent-bit-collector. See docs/minikube.md.
+# Values for the chart fluent/fluent-bit-collector. See docs/minikube.md. The anchors are for docs/teams.md.
 storage: {enabled: true} # or the chart drops `db`, which keeps the position in each file
 config:
   service:
@@ -17,7 +17,7 @@ config:
         - {state: chained, regex: '/^Traceback \(/', next_state: python}
         - {state: start_state, regex: '/^(panic: |fatal error: )|^[^{].*http: panic serving/', next_state: go}
         - {state: go, regex: '/^($|\t|\[signal |goroutine \d+ |runtime stack:|created by |\.\.\.|\S+\(.*\)$)/', next_state: go}
-        - {state: start_state, regex: '/^(?!\{).*(Exception|Error|Throwable)(: |$)|^Exception in thread /', next_state: java}
+        - {state: start_state, regex: '/^(?!\{).*(Exception|Error|Throwable)(: |$)|^Exception in thread |^\tat /', next_state: java}
         - {state: java, regex: '/^(\t| +(at |[A-Z][a-z]+: )|Caused by: )/', next_state: java}
         # A line without a rule would end the trace on the other stream too.
         - {state: start_state, regex: '/^/', next_state: start_state}
@@ -36,8 +36,8 @@ config:
         storage.type: filesystem # unsent lines survive a restart
         processors:
           logs:
-            - {name: multiline, multiline.parser: traces, multiline.key_content: log, flush_ms: 2000}
-            - {name: content_modifier, action: extract, key: file, pattern: '(?<pod>[^/_]+)_(?<namespace>[^_]+)_(?<container>.+)-\h+\.log$'}
+            - &traces {name: multiline, multiline.parser: traces, multiline.key_content: log, flush_ms: 1000}
+            - &names {name: content_modifier, action: extract, key: file, pattern: '(?<pod>[^/_]+)_(?<namespace>[^_]+)_(?<container>.+)-\h+\.log$'}
     outputs:
       - &skald
         name: loki

@@ -43,7 +43,7 @@ fn fluent_bit_joins_traces_within_bounds() -> Result<()> {
     let (input, parser) = (&config["pipeline"]["inputs"][0], &config["multilineParsers"][0]);
     ensure!(input["tag"].as_str().is_some_and(|tag| tag.ends_with('*')) && parser["key_group"] == "stream");
     let joining = &input["processors"]["logs"][0];
-    ensure!(joining["multiline.parser"] == parser["name"] && joining["flush_ms"] == 2000, "{joining}");
+    ensure!(joining["multiline.parser"] == parser["name"] && joining["flush_ms"] == 1000, "{joining}");
     Ok(())
 }
 
