@@ -68,7 +68,7 @@ pub const CASES: [Case; 22] = [
             "--set-json",
             r#"components.ingester.zones=[{"name":"a"},{"name":"b","nodeSelector":{"zone":"b"}},{"name":"c"}]"#,
             "--set-json",
-            r#"overrides={"team-a":{"ingestion_rate_mb":20}}"#,
+            r#"overrides={"team-a":{"ingestion_rate_mb":20}},defaultLimits={"ingestion_rate_mb":8}"#,
             "--set-json",
             r#"rules={"Team_A":{"a.yaml":"groups: []"}},jobs.verify.args=["bucket","verify"],commonLabels={"team":"a"}"#,
             "--set-json",
