@@ -97,9 +97,7 @@ impl Group {
     /// Lets a merge copy the large sections of its window. Those of shorter windows are encoded, which joins their day.
     pub(crate) fn copying_large(self, policy: &MergePolicy) -> Self {
         let is_large = |section: &SectionEntry| {
-            section.key == self.key
-                && !imported::has_imported(&section.sources)
-                && policy.is_worth_copying(section.raw_bytes, section.index_weight())
+            section.key == self.key && !imported::has_imported(&section.sources) && policy.is_worth_copying([section])
         };
         let large = (0..self.inputs.len()).filter(|&position| is_large(&self.inputs[position].section)).collect();
         Self { copying: Copying::Merged(large), ..self }

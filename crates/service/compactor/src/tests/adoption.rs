@@ -97,7 +97,7 @@ async fn exactly_the_complete_sections_without_copies_are_adopted() {
 }
 
 #[tokio::test]
-async fn a_small_retention_class_is_adopted_with_the_rest_of_its_flush() {
+async fn each_retention_class_of_a_flush_is_adopted() {
     let cluster = cluster();
     let rule = StreamRetention { selector: "{app=\"b\"}".into(), priority: 1, period: Period::days(50_000) };
     cluster.limits.lock().retention_stream = vec![rule];

@@ -219,6 +219,7 @@ async fn merges_end_with_every_row_once_also_with_late_rows_and_a_compactor_that
             // Compactors of 1.3 plan and merge as if no section were large enough.
             cluster.config.merge.copy_bytes_min = if random.random_bool(0.25) { u64::MAX } else { 0 };
             let before = cluster.content().await;
+            cluster.compactor().run_now().await.unwrap();
             final_round(&cluster, "merges").await;
 
             let (case, after) = (format!("seed {seed}, step {step}"), cluster.content().await);

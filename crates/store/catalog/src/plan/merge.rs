@@ -247,7 +247,7 @@ impl Planner<'_> {
         runs.retain(|run| {
             run.raw_bytes() < median.saturating_mul(FINISHED_FACTOR)
                 || run.has_adopted()
-                || !self.policy.is_worth_copying(run.raw_bytes(), run.streams)
+                || !self.policy.is_worth_copying(run.sections.iter().map(|entry| &entry.section))
         });
     }
 

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use skald_segment::SectionEntry;
+
 /// Sections of a day whose windows have copied ones. The merge that joins the day must hold all their indexes.
 const SECTIONS_OF_A_DAY: u64 = 48;
 
@@ -44,17 +46,19 @@ pub struct MergePolicy {
     pub job_bytes_max: u64,
     /// Limit on the sections of one job.
     pub job_sections_max: usize,
-    /// Limit on the sum of the [index weights](skald_segment::SectionEntry::index_weight) of the sections that are merged
+    /// Limit on the sum of the [index weights](SectionEntry::index_weight) of the sections that are merged
     /// into one run. A merge holds them all in memory.
     pub group_streams_max: u64,
 }
 
 impl MergePolicy {
-    /// Whether merged rows of `raw_bytes`, with this [index weight](skald_segment::SectionEntry::index_weight), are enough
-    /// to stay a section of their own.
-    pub fn is_worth_copying(&self, raw_bytes: u64, index_weight: u64) -> bool {
-        raw_bytes >= self.copy_bytes_min.max(index_weight.saturating_mul(self.copy_stream_bytes_min))
-            && index_weight.saturating_mul(SECTIONS_OF_A_DAY) <= self.group_streams_max
+    /// Whether merged `sections` are together large enough to be copied, and have few enough streams.
+    pub fn is_worth_copying<'a>(&self, sections: impl IntoIterator<Item = &'a SectionEntry, IntoIter: Clone>) -> bool {
+        let sections = sections.into_iter();
+        let sum = |size: fn(&SectionEntry) -> u64| sections.clone().map(size).fold(0, u64::saturating_add);
+        let bytes_for_streams = sum(|section| section.streams).saturating_mul(self.copy_stream_bytes_min);
+        sum(|section| section.raw_bytes) >= self.copy_bytes_min.max(bytes_for_streams)
+            && sum(SectionEntry::index_weight).saturating_mul(SECTIONS_OF_A_DAY) <= self.group_streams_max
     }
 }
 
@@ -85,6 +89,7 @@ impl Default for MergePolicy {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::state::samples::section;
 
     #[test]
     fn only_sections_with_many_bytes_and_few_streams_are_worth_copying() {
@@ -92,7 +97,8 @@ mod tests {
         for (megabytes, streams, expect) in
             [(7, 1, false), (8, 1024, true), (8, 1025, false), (99, 2000, true), (99, 2001, false)]
         {
-            assert_eq!(policy.is_worth_copying(megabytes << 20, streams), expect, "{megabytes} MiB, {streams} streams");
+            let section = SectionEntry { raw_bytes: megabytes << 20, streams, ..section("t", 0, 9, 0, "a1") };
+            assert_eq!(policy.is_worth_copying([&section]), expect, "{megabytes} MiB, {streams} streams");
         }
     }
 }

@@ -200,7 +200,7 @@ impl Shard {
         let section = &input.section;
         self.merged.contains(&input.object)
             && section.key == group.key
-            && self.policy.is_worth_copying(section.raw_bytes, section.streams)
+            && self.policy.is_worth_copying([section])
             && section.stored_bytes >= stored_bytes(&group.inputs) / 8
             && group.existing.iter().all(|other| section.is_disjoint_from(&other.section))
     }
