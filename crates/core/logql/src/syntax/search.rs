@@ -416,9 +416,9 @@ mod tests {
 
     #[test]
     fn an_unclosed_parenthesis_stays_in_its_word_beside_a_list() {
-        let search = Search::parse(&expand_levels("(a lvl:<debug b)")).unwrap();
+        let search = Search::parse(&expand_levels("b) lvl:<debug (a")).unwrap();
         let [first, SearchTerm::Any(list), last] = search.conditions() else { panic!("{search:?}") };
-        assert_eq!([first, &list[0], last].map(shown), ["*(a", "lvl has trace", "b)"]);
+        assert_eq!([first, &list[0], last].map(shown), ["b)", "lvl has trace", "*(a"]);
     }
 
     #[test]
