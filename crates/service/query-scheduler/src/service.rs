@@ -254,7 +254,8 @@ mod tests {
         let (id, name) = querier.task().await;
         assert_eq!(name, "a");
         querier.finish(id).await;
-        assert_eq!(caller.await.unwrap(), Ok(pb::TaskOutcome { querier: "q".into(), slots: 1, ..Default::default() }));
+        let expect = pb::TaskOutcome { querier: "q".into(), slots: 1, has_begun: true, ..Default::default() };
+        assert_eq!(caller.await.unwrap(), Ok(expect));
     }
 
     #[tokio::test]
