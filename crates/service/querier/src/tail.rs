@@ -45,7 +45,7 @@ use skald_access::User;
 use skald_model::TenantId;
 use skald_runtime::Clock;
 use skald_server::{ApiError, Bounded, RequestScope, TailHandshake, wants_categorized_labels};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{cpu::Compute, error::Failure, executor::Executor};
@@ -62,12 +62,17 @@ pub(crate) struct TailHub {
     pub(crate) shutdown: CancellationToken,
     /// Ends the running tails, so that their clients reconnect.
     pub(crate) sent_away: Notify,
+    /// Permits for the reads of tails that catch up while memory is short.
+    pub(crate) scarce_searches: Semaphore,
     active: Mutex<HashMap<TenantId, u32>>,
     tails: TaskTracker,
 }
 
 /// Time for a client to read the last messages of an ending tail. A stopping querier waits this long for its clients.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// While memory is short, every busy tail drops rows and catches up. Together these reads would leave none for queries.
+const SCARCE_SEARCHES_MAX: usize = 2;
 
 impl TailHub {
     pub(crate) fn new(
@@ -82,6 +87,7 @@ impl TailHub {
             clock,
             shutdown,
             sent_away: Notify::new(),
+            scarce_searches: Semaphore::new(SCARCE_SEARCHES_MAX),
             active: Mutex::default(),
             tails: TaskTracker::new(),
         }

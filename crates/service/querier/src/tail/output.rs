@@ -1,13 +1,13 @@
 //! Sends each row to the client once, as fast as the client reads, and keeps the client's cursor.
 
-use std::{collections::HashSet, sync::Arc};
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use skald_limits::Limits;
 use skald_logql::{Budget, LogExpr};
 use skald_logql_engine::LogEntries;
 use skald_model::{Rows, TenantId, Timestamp};
-use tokio::sync::mpsc;
+use tokio::{sync::mpsc, time::timeout};
 
 use super::{
     TailHub,
@@ -38,6 +38,9 @@ const SEEN_ROWS_MAX: usize = 4 * SEEN_ROWS;
 
 /// While the process is short of memory, batches and remembered rows shrink by this factor.
 const SHORTAGE_FACTOR: usize = 8;
+
+/// Time after which a search goes ahead without a permit, since those before it may hang on the bucket.
+const SEARCH_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// The rows that the client is still to get.
 #[derive(Clone, Copy, Debug)]
@@ -163,9 +166,13 @@ impl<'a> Output<'a> {
 
     /// Searches storage for the rows in `span` that have not been handled.
     pub(super) async fn search(&self, span: RowSpan) -> Result<Found, Failure> {
-        let bytes_max =
-            if self.memory.hold_optional(BATCH_BYTES) { BATCH_BYTES } else { BATCH_BYTES / SHORTAGE_FACTOR };
+        let has_memory = self.memory.hold_optional(BATCH_BYTES);
+        let bytes_max = if has_memory { BATCH_BYTES } else { BATCH_BYTES / SHORTAGE_FACTOR };
         self.require(ROW_COPIES * bytes_max).await?;
+        let _permit = match has_memory {
+            true => None,
+            false => timeout(SEARCH_WAIT_MAX, self.hub.scarce_searches.acquire()).await.ok(),
+        };
         let search = Search { expr: self.expr.clone(), seen: self.seen.clone(), span, bytes_max };
         search.run(&self.hub.executor, &self.tenant).await
     }
