@@ -104,8 +104,13 @@ impl<'a> Found<'a> {
         self.written.form == Form::NoDate && !self.in_message && !self.is_in_row() && self.words <= 2
     }
 
+    /// True in a row of a table or an item of a list, which a message may quote.
     fn is_in_row(&self) -> bool {
-        self.before.starts_with('|')
+        let after = self.line.get(self.before.len() + self.written.text.len()..).unwrap_or_default();
+        match self.before {
+            "(" | "\"" => after.trim_start_matches('"').starts_with(','),
+            before => before.starts_with('|') || before == "- ",
+        }
     }
 
     /// True after `# Time:`.
