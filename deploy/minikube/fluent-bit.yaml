@@ -4,6 +4,7 @@ config:
   service:
     multiline_buffer_limit: 900KB # Skald refuses lines above 1 MB
   # The built-in parsers mix stdout with stderr, and stop at the marks with which Python 3.11 underlines code.
+  # Other lines have no rule: it would make them wait, or, with `next_state: start_state`, make Fluent Bit send them twice.
   multilineParsers:
     - name: traces
       type: regex
@@ -19,8 +20,6 @@ config:
         - {state: go, regex: '/^($|\t|\[signal |goroutine \d+ |runtime stack:|created by |\.\.\.|\S+\(.*\)$)/', next_state: go}
         - {state: start_state, regex: '/^(?!\{).*(Exception|Error|Throwable)(: |$)|^Exception in thread |^\tat /', next_state: java}
         - {state: java, regex: '/^(\t| +(at |[A-Z][a-z]+: )|Caused by: )/', next_state: java}
-        # A line without a rule would end the trace on the other stream too.
-        - {state: start_state, regex: '/^/', next_state: start_state}
   pipeline:
     # The chart's own input mislabels the lines of a pod with a dot in its name. This one reads the names from the file's path.
     inputs:

@@ -42,6 +42,8 @@ fn fluent_bit_joins_traces_within_bounds() -> Result<()> {
     ensure!(limit.context("no limit in KB")?.parse::<u64>()? * 1024 < Limits::default().max_line_size.0);
     let (input, parser) = (&config["pipeline"]["inputs"][0], &config["multilineParsers"][0]);
     ensure!(input["tag"].as_str().is_some_and(|tag| tag.ends_with('*')) && parser["key_group"] == "stream");
+    let rules = parser["rules"].as_array().context("no rules")?;
+    ensure!(rules.iter().all(|rule| rule["next_state"] != "start_state"), "such a rule sends its line twice");
     let joining = &input["processors"]["logs"][0];
     ensure!(joining["multiline.parser"] == parser["name"] && joining["flush_ms"] == 1000, "{joining}");
     Ok(())
