@@ -153,7 +153,7 @@ async fn operators_work_through_the_gateway(url: &str, operator: &Access, reader
         (Method::GET, "/tenants/refusals", [200, 403]),
         (Method::GET, "/compactor/retention", [200, 403]),
         (Method::GET, "/compactor/rewrite", [200, 403]),
-        (Method::POST, "/compactor/run", [200, 403]),
+        (Method::POST, "/compactor/run", [204, 403]),
         (Method::GET, "/compactor/ring", [200, 403]),
         // Skald misses the member to forget.
         (Method::POST, "/ring", [400, 403]),
