@@ -134,9 +134,7 @@ impl Collector for CacheCollector {
             ("loki_cache_hits", "Keys found", |stats| stats.hits),
             ("loki_cache_hit_bytes", "Bytes of the values found", |stats| stats.hit_bytes),
             ("loki_cache_puts", "Values stored", |stats| stats.puts),
-            ("loki_cache_dropped", "Values not stored: too large, too many at once, or server down", |stats| {
-                stats.drops
-            }),
+            ("loki_cache_dropped", "Values not stored: too large, too many at once, server down", |stats| stats.drops),
             ("loki_cache_errors", "Failed requests, and values that are corrupt", |stats| stats.errors),
             ("loki_cache_connect_errors", "Failed connection attempts, including failed logins", |s| s.connect_errors),
         ];
