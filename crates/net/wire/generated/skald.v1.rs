@@ -109,7 +109,17 @@ pub struct Omission {
 }
 /// Nested message and enum types in `Omission`.
 pub mod omission {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Cause {
         /// Lines were lost, and have been given up.
@@ -206,9 +216,15 @@ pub struct RunShareResponse {
 }
 /// Generated client implementations.
 pub mod compactor_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct CompactorClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -239,16 +255,22 @@ pub mod compactor_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> CompactorClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> CompactorClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             CompactorClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -287,37 +309,63 @@ pub mod compactor_client {
         pub async fn merge_part(
             &mut self,
             request: impl tonic::IntoRequest<super::MergePartRequest>,
-        ) -> std::result::Result<tonic::Response<super::MergePartResponse>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<super::MergePartResponse>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.Compactor/MergePart");
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.Compactor/MergePart",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("skald.v1.Compactor", "MergePart"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("skald.v1.Compactor", "MergePart"));
             self.inner.unary(req, path, codec).await
         }
         /// Runs the callee's share of the folds, or of the other jobs, without waiting for them to become due.
         pub async fn run_share(
             &mut self,
             request: impl tonic::IntoRequest<super::RunShareRequest>,
-        ) -> std::result::Result<tonic::Response<super::RunShareResponse>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<super::RunShareResponse>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.Compactor/RunShare");
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.Compactor/RunShare",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("skald.v1.Compactor", "RunShare"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("skald.v1.Compactor", "RunShare"));
             self.inner.unary(req, path, codec).await
         }
     }
 }
 /// Generated server implementations.
 pub mod compactor_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with CompactorServer.
     #[async_trait]
@@ -326,12 +374,18 @@ pub mod compactor_server {
         async fn merge_part(
             &self,
             request: tonic::Request<super::MergePartRequest>,
-        ) -> std::result::Result<tonic::Response<super::MergePartResponse>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::MergePartResponse>,
+            tonic::Status,
+        >;
         /// Runs the callee's share of the folds, or of the other jobs, without waiting for them to become due.
         async fn run_share(
             &self,
             request: tonic::Request<super::RunShareRequest>,
-        ) -> std::result::Result<tonic::Response<super::RunShareResponse>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::RunShareResponse>,
+            tonic::Status,
+        >;
     }
     #[derive(Debug)]
     pub struct CompactorServer<T> {
@@ -354,7 +408,10 @@ pub mod compactor_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -398,7 +455,10 @@ pub mod compactor_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -406,12 +466,23 @@ pub mod compactor_server {
                 "/skald.v1.Compactor/MergePart" => {
                     #[allow(non_camel_case_types)]
                     struct MergePartSvc<T: Compactor>(pub Arc<T>);
-                    impl<T: Compactor> tonic::server::UnaryService<super::MergePartRequest> for MergePartSvc<T> {
+                    impl<
+                        T: Compactor,
+                    > tonic::server::UnaryService<super::MergePartRequest>
+                    for MergePartSvc<T> {
                         type Response = super::MergePartResponse;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::MergePartRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::MergePartRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Compactor>::merge_part(&inner, request).await };
+                            let fut = async move {
+                                <T as Compactor>::merge_part(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -424,8 +495,14 @@ pub mod compactor_server {
                         let method = MergePartSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -434,12 +511,23 @@ pub mod compactor_server {
                 "/skald.v1.Compactor/RunShare" => {
                     #[allow(non_camel_case_types)]
                     struct RunShareSvc<T: Compactor>(pub Arc<T>);
-                    impl<T: Compactor> tonic::server::UnaryService<super::RunShareRequest> for RunShareSvc<T> {
+                    impl<
+                        T: Compactor,
+                    > tonic::server::UnaryService<super::RunShareRequest>
+                    for RunShareSvc<T> {
                         type Response = super::RunShareResponse;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::RunShareRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RunShareRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Compactor>::run_share(&inner, request).await };
+                            let fut = async move {
+                                <T as Compactor>::run_share(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -452,20 +540,38 @@ pub mod compactor_server {
                         let method = RunShareSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -508,9 +614,15 @@ pub struct TenantDemand {
 }
 /// Generated client implementations.
 pub mod distributor_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct DistributorClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -541,16 +653,22 @@ pub mod distributor_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> DistributorClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> DistributorClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             DistributorClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -593,18 +711,31 @@ pub mod distributor_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.Distributor/Demand");
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.Distributor/Demand",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("skald.v1.Distributor", "Demand"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("skald.v1.Distributor", "Demand"));
             self.inner.unary(req, path, codec).await
         }
     }
 }
 /// Generated server implementations.
 pub mod distributor_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with DistributorServer.
     #[async_trait]
@@ -636,7 +767,10 @@ pub mod distributor_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -680,7 +814,10 @@ pub mod distributor_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -688,12 +825,23 @@ pub mod distributor_server {
                 "/skald.v1.Distributor/Demand" => {
                     #[allow(non_camel_case_types)]
                     struct DemandSvc<T: Distributor>(pub Arc<T>);
-                    impl<T: Distributor> tonic::server::UnaryService<super::DemandRequest> for DemandSvc<T> {
+                    impl<
+                        T: Distributor,
+                    > tonic::server::UnaryService<super::DemandRequest>
+                    for DemandSvc<T> {
                         type Response = super::DemandResponse;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::DemandRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DemandRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Distributor>::demand(&inner, request).await };
+                            let fut = async move {
+                                <T as Distributor>::demand(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -706,20 +854,38 @@ pub mod distributor_server {
                         let method = DemandSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -1086,9 +1252,15 @@ pub struct RowSpan {
 }
 /// Generated client implementations.
 pub mod ingester_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct IngesterClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -1119,16 +1291,22 @@ pub mod ingester_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> IngesterClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> IngesterClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             IngesterClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -1171,7 +1349,11 @@ pub mod ingester_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/skald.v1.Ingester/Push");
             let mut req = request.into_request();
@@ -1186,24 +1368,40 @@ pub mod ingester_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.Ingester/PushFrames");
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.Ingester/PushFrames",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("skald.v1.Ingester", "PushFrames"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("skald.v1.Ingester", "PushFrames"));
             self.inner.unary(req, path, codec).await
         }
         /// Tells a standby which of its frames this ingester has stored as their owner, and which it has committed.
         pub async fn confirm(
             &mut self,
             request: impl tonic::IntoRequest<super::ConfirmRequest>,
-        ) -> std::result::Result<tonic::Response<super::ConfirmResponse>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<super::ConfirmResponse>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.Ingester/Confirm");
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.Ingester/Confirm",
+            );
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("skald.v1.Ingester", "Confirm"));
             self.inner.unary(req, path, codec).await
@@ -1212,12 +1410,18 @@ pub mod ingester_client {
         pub async fn query(
             &mut self,
             request: impl tonic::IntoRequest<super::QueryRows>,
-        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::QueryRowsPart>>, tonic::Status>
-        {
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::QueryRowsPart>>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/skald.v1.Ingester/Query");
             let mut req = request.into_request();
@@ -1232,24 +1436,40 @@ pub mod ingester_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.Ingester/ReadSection");
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.Ingester/ReadSection",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("skald.v1.Ingester", "ReadSection"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("skald.v1.Ingester", "ReadSection"));
             self.inner.unary(req, path, codec).await
         }
         /// Lists the streams in memory with their sizes, for labels, series and statistics.
         pub async fn streams(
             &mut self,
             request: impl tonic::IntoRequest<super::Selection>,
-        ) -> std::result::Result<tonic::Response<super::StreamsResponse>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<super::StreamsResponse>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.Ingester/Streams");
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.Ingester/Streams",
+            );
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("skald.v1.Ingester", "Streams"));
             self.inner.unary(req, path, codec).await
@@ -1262,7 +1482,11 @@ pub mod ingester_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/skald.v1.Ingester/Bounds");
             let mut req = request.into_request();
@@ -1277,9 +1501,15 @@ pub mod ingester_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.Ingester/Tenants");
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.Ingester/Tenants",
+            );
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("skald.v1.Ingester", "Tenants"));
             self.inner.unary(req, path, codec).await
@@ -1288,11 +1518,18 @@ pub mod ingester_client {
         pub async fn tail(
             &mut self,
             request: impl tonic::IntoRequest<super::TailRequest>,
-        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::TailPart>>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::TailPart>>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/skald.v1.Ingester/Tail");
             let mut req = request.into_request();
@@ -1307,7 +1544,11 @@ pub mod ingester_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/skald.v1.Ingester/Probe");
             let mut req = request.into_request();
@@ -1318,7 +1559,13 @@ pub mod ingester_client {
 }
 /// Generated server implementations.
 pub mod ingester_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with IngesterServer.
     #[async_trait]
@@ -1339,7 +1586,9 @@ pub mod ingester_server {
             request: tonic::Request<super::ConfirmRequest>,
         ) -> std::result::Result<tonic::Response<super::ConfirmResponse>, tonic::Status>;
         /// Server streaming response type for the Query method.
-        type QueryStream: tonic::codegen::tokio_stream::Stream<Item = std::result::Result<super::QueryRowsPart, tonic::Status>>
+        type QueryStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::QueryRowsPart, tonic::Status>,
+            >
             + std::marker::Send
             + 'static;
         /// Streams the rows in memory. The first message carries the commit vector, the others carry rows.
@@ -1368,7 +1617,9 @@ pub mod ingester_server {
             request: tonic::Request<super::TenantsRequest>,
         ) -> std::result::Result<tonic::Response<super::TenantList>, tonic::Status>;
         /// Server streaming response type for the Tail method.
-        type TailStream: tonic::codegen::tokio_stream::Stream<Item = std::result::Result<super::TailPart, tonic::Status>>
+        type TailStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::TailPart, tonic::Status>,
+            >
             + std::marker::Send
             + 'static;
         /// Streams new rows as they arrive, until the caller disconnects.
@@ -1403,7 +1654,10 @@ pub mod ingester_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -1447,7 +1701,10 @@ pub mod ingester_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -1455,12 +1712,21 @@ pub mod ingester_server {
                 "/skald.v1.Ingester/Push" => {
                     #[allow(non_camel_case_types)]
                     struct PushSvc<T: Ingester>(pub Arc<T>);
-                    impl<T: Ingester> tonic::server::UnaryService<super::PushBatches> for PushSvc<T> {
+                    impl<T: Ingester> tonic::server::UnaryService<super::PushBatches>
+                    for PushSvc<T> {
                         type Response = super::PushOutcome;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::PushBatches>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PushBatches>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Ingester>::push(&inner, request).await };
+                            let fut = async move {
+                                <T as Ingester>::push(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1473,8 +1739,14 @@ pub mod ingester_server {
                         let method = PushSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1483,12 +1755,21 @@ pub mod ingester_server {
                 "/skald.v1.Ingester/PushFrames" => {
                     #[allow(non_camel_case_types)]
                     struct PushFramesSvc<T: Ingester>(pub Arc<T>);
-                    impl<T: Ingester> tonic::server::UnaryService<super::FramePush> for PushFramesSvc<T> {
+                    impl<T: Ingester> tonic::server::UnaryService<super::FramePush>
+                    for PushFramesSvc<T> {
                         type Response = super::PushOutcome;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::FramePush>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FramePush>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Ingester>::push_frames(&inner, request).await };
+                            let fut = async move {
+                                <T as Ingester>::push_frames(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1501,8 +1782,14 @@ pub mod ingester_server {
                         let method = PushFramesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1511,12 +1798,21 @@ pub mod ingester_server {
                 "/skald.v1.Ingester/Confirm" => {
                     #[allow(non_camel_case_types)]
                     struct ConfirmSvc<T: Ingester>(pub Arc<T>);
-                    impl<T: Ingester> tonic::server::UnaryService<super::ConfirmRequest> for ConfirmSvc<T> {
+                    impl<T: Ingester> tonic::server::UnaryService<super::ConfirmRequest>
+                    for ConfirmSvc<T> {
                         type Response = super::ConfirmResponse;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ConfirmRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ConfirmRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Ingester>::confirm(&inner, request).await };
+                            let fut = async move {
+                                <T as Ingester>::confirm(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1529,8 +1825,14 @@ pub mod ingester_server {
                         let method = ConfirmSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1539,13 +1841,24 @@ pub mod ingester_server {
                 "/skald.v1.Ingester/Query" => {
                     #[allow(non_camel_case_types)]
                     struct QuerySvc<T: Ingester>(pub Arc<T>);
-                    impl<T: Ingester> tonic::server::ServerStreamingService<super::QueryRows> for QuerySvc<T> {
+                    impl<
+                        T: Ingester,
+                    > tonic::server::ServerStreamingService<super::QueryRows>
+                    for QuerySvc<T> {
                         type Response = super::QueryRowsPart;
                         type ResponseStream = T::QueryStream;
-                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::QueryRows>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::QueryRows>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Ingester>::query(&inner, request).await };
+                            let fut = async move {
+                                <T as Ingester>::query(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1558,8 +1871,14 @@ pub mod ingester_server {
                         let method = QuerySvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
@@ -1568,12 +1887,21 @@ pub mod ingester_server {
                 "/skald.v1.Ingester/ReadSection" => {
                     #[allow(non_camel_case_types)]
                     struct ReadSectionSvc<T: Ingester>(pub Arc<T>);
-                    impl<T: Ingester> tonic::server::UnaryService<super::SectionRanges> for ReadSectionSvc<T> {
+                    impl<T: Ingester> tonic::server::UnaryService<super::SectionRanges>
+                    for ReadSectionSvc<T> {
                         type Response = super::SectionBytes;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::SectionRanges>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SectionRanges>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Ingester>::read_section(&inner, request).await };
+                            let fut = async move {
+                                <T as Ingester>::read_section(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1586,8 +1914,14 @@ pub mod ingester_server {
                         let method = ReadSectionSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1596,12 +1930,21 @@ pub mod ingester_server {
                 "/skald.v1.Ingester/Streams" => {
                     #[allow(non_camel_case_types)]
                     struct StreamsSvc<T: Ingester>(pub Arc<T>);
-                    impl<T: Ingester> tonic::server::UnaryService<super::Selection> for StreamsSvc<T> {
+                    impl<T: Ingester> tonic::server::UnaryService<super::Selection>
+                    for StreamsSvc<T> {
                         type Response = super::StreamsResponse;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::Selection>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::Selection>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Ingester>::streams(&inner, request).await };
+                            let fut = async move {
+                                <T as Ingester>::streams(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1614,8 +1957,14 @@ pub mod ingester_server {
                         let method = StreamsSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1624,12 +1973,21 @@ pub mod ingester_server {
                 "/skald.v1.Ingester/Bounds" => {
                     #[allow(non_camel_case_types)]
                     struct BoundsSvc<T: Ingester>(pub Arc<T>);
-                    impl<T: Ingester> tonic::server::UnaryService<super::BoundsRequest> for BoundsSvc<T> {
+                    impl<T: Ingester> tonic::server::UnaryService<super::BoundsRequest>
+                    for BoundsSvc<T> {
                         type Response = super::BoundsResponse;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::BoundsRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::BoundsRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Ingester>::bounds(&inner, request).await };
+                            let fut = async move {
+                                <T as Ingester>::bounds(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1642,8 +2000,14 @@ pub mod ingester_server {
                         let method = BoundsSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1652,12 +2016,21 @@ pub mod ingester_server {
                 "/skald.v1.Ingester/Tenants" => {
                     #[allow(non_camel_case_types)]
                     struct TenantsSvc<T: Ingester>(pub Arc<T>);
-                    impl<T: Ingester> tonic::server::UnaryService<super::TenantsRequest> for TenantsSvc<T> {
+                    impl<T: Ingester> tonic::server::UnaryService<super::TenantsRequest>
+                    for TenantsSvc<T> {
                         type Response = super::TenantList;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::TenantsRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TenantsRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Ingester>::tenants(&inner, request).await };
+                            let fut = async move {
+                                <T as Ingester>::tenants(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1670,8 +2043,14 @@ pub mod ingester_server {
                         let method = TenantsSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1680,13 +2059,24 @@ pub mod ingester_server {
                 "/skald.v1.Ingester/Tail" => {
                     #[allow(non_camel_case_types)]
                     struct TailSvc<T: Ingester>(pub Arc<T>);
-                    impl<T: Ingester> tonic::server::ServerStreamingService<super::TailRequest> for TailSvc<T> {
+                    impl<
+                        T: Ingester,
+                    > tonic::server::ServerStreamingService<super::TailRequest>
+                    for TailSvc<T> {
                         type Response = super::TailPart;
                         type ResponseStream = T::TailStream;
-                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::TailRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TailRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Ingester>::tail(&inner, request).await };
+                            let fut = async move {
+                                <T as Ingester>::tail(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1699,8 +2089,14 @@ pub mod ingester_server {
                         let method = TailSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
@@ -1709,12 +2105,21 @@ pub mod ingester_server {
                 "/skald.v1.Ingester/Probe" => {
                     #[allow(non_camel_case_types)]
                     struct ProbeSvc<T: Ingester>(pub Arc<T>);
-                    impl<T: Ingester> tonic::server::UnaryService<super::Padding> for ProbeSvc<T> {
+                    impl<T: Ingester> tonic::server::UnaryService<super::Padding>
+                    for ProbeSvc<T> {
                         type Response = super::Padding;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::Padding>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::Padding>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Ingester>::probe(&inner, request).await };
+                            let fut = async move {
+                                <T as Ingester>::probe(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1727,20 +2132,38 @@ pub mod ingester_server {
                         let method = ProbeSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -2052,9 +2475,15 @@ pub struct Floor {
 }
 /// Generated client implementations.
 pub mod index_gateway_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct IndexGatewayClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -2085,16 +2514,22 @@ pub mod index_gateway_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> IndexGatewayClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> IndexGatewayClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             IndexGatewayClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -2137,11 +2572,18 @@ pub mod index_gateway_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.IndexGateway/View");
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.IndexGateway/View",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("skald.v1.IndexGateway", "View"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("skald.v1.IndexGateway", "View"));
             self.inner.unary(req, path, codec).await
         }
         /// Reports an object that an ingester has committed. Includes its directory, which saves fetching it.
@@ -2152,11 +2594,18 @@ pub mod index_gateway_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.IndexGateway/Committed");
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.IndexGateway/Committed",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("skald.v1.IndexGateway", "Committed"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("skald.v1.IndexGateway", "Committed"));
             self.inner.unary(req, path, codec).await
         }
         /// Reports a root that a compactor has committed.
@@ -2167,11 +2616,18 @@ pub mod index_gateway_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.IndexGateway/Rooted");
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.IndexGateway/Rooted",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("skald.v1.IndexGateway", "Rooted"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("skald.v1.IndexGateway", "Rooted"));
             self.inner.unary(req, path, codec).await
         }
         /// Returns the last position seen in each writer's log. A leaving ingester waits for its own to appear.
@@ -2182,18 +2638,31 @@ pub mod index_gateway_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.IndexGateway/Seen");
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.IndexGateway/Seen",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("skald.v1.IndexGateway", "Seen"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("skald.v1.IndexGateway", "Seen"));
             self.inner.unary(req, path, codec).await
         }
     }
 }
 /// Generated server implementations.
 pub mod index_gateway_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with IndexGatewayServer.
     #[async_trait]
@@ -2240,7 +2709,10 @@ pub mod index_gateway_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -2284,7 +2756,10 @@ pub mod index_gateway_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -2292,12 +2767,21 @@ pub mod index_gateway_server {
                 "/skald.v1.IndexGateway/View" => {
                     #[allow(non_camel_case_types)]
                     struct ViewSvc<T: IndexGateway>(pub Arc<T>);
-                    impl<T: IndexGateway> tonic::server::UnaryService<super::ViewRequest> for ViewSvc<T> {
+                    impl<T: IndexGateway> tonic::server::UnaryService<super::ViewRequest>
+                    for ViewSvc<T> {
                         type Response = super::ViewResponse;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ViewRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ViewRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as IndexGateway>::view(&inner, request).await };
+                            let fut = async move {
+                                <T as IndexGateway>::view(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2310,8 +2794,14 @@ pub mod index_gateway_server {
                         let method = ViewSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2320,12 +2810,23 @@ pub mod index_gateway_server {
                 "/skald.v1.IndexGateway/Committed" => {
                     #[allow(non_camel_case_types)]
                     struct CommittedSvc<T: IndexGateway>(pub Arc<T>);
-                    impl<T: IndexGateway> tonic::server::UnaryService<super::CommitNotice> for CommittedSvc<T> {
+                    impl<
+                        T: IndexGateway,
+                    > tonic::server::UnaryService<super::CommitNotice>
+                    for CommittedSvc<T> {
                         type Response = super::Empty;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::CommitNotice>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CommitNotice>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as IndexGateway>::committed(&inner, request).await };
+                            let fut = async move {
+                                <T as IndexGateway>::committed(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2338,8 +2839,14 @@ pub mod index_gateway_server {
                         let method = CommittedSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2348,12 +2855,21 @@ pub mod index_gateway_server {
                 "/skald.v1.IndexGateway/Rooted" => {
                     #[allow(non_camel_case_types)]
                     struct RootedSvc<T: IndexGateway>(pub Arc<T>);
-                    impl<T: IndexGateway> tonic::server::UnaryService<super::RootNotice> for RootedSvc<T> {
+                    impl<T: IndexGateway> tonic::server::UnaryService<super::RootNotice>
+                    for RootedSvc<T> {
                         type Response = super::Empty;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::RootNotice>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RootNotice>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as IndexGateway>::rooted(&inner, request).await };
+                            let fut = async move {
+                                <T as IndexGateway>::rooted(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2366,8 +2882,14 @@ pub mod index_gateway_server {
                         let method = RootedSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2376,12 +2898,21 @@ pub mod index_gateway_server {
                 "/skald.v1.IndexGateway/Seen" => {
                     #[allow(non_camel_case_types)]
                     struct SeenSvc<T: IndexGateway>(pub Arc<T>);
-                    impl<T: IndexGateway> tonic::server::UnaryService<super::Empty> for SeenSvc<T> {
+                    impl<T: IndexGateway> tonic::server::UnaryService<super::Empty>
+                    for SeenSvc<T> {
                         type Response = super::CommitVector;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::Empty>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::Empty>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as IndexGateway>::seen(&inner, request).await };
+                            let fut = async move {
+                                <T as IndexGateway>::seen(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2394,20 +2925,38 @@ pub mod index_gateway_server {
                         let method = SeenSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -2431,9 +2980,15 @@ pub mod index_gateway_server {
 }
 /// Generated client implementations.
 pub mod usage_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     /// Usage statistics, served by index gateways.
     #[derive(Debug, Clone)]
     pub struct UsageClient<T> {
@@ -2465,16 +3020,22 @@ pub mod usage_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> UsageClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> UsageClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             UsageClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -2517,7 +3078,11 @@ pub mod usage_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/skald.v1.Usage/Stored");
             let mut req = request.into_request();
@@ -2532,7 +3097,11 @@ pub mod usage_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/skald.v1.Usage/Record");
             let mut req = request.into_request();
@@ -2547,7 +3116,11 @@ pub mod usage_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/skald.v1.Usage/List");
             let mut req = request.into_request();
@@ -2561,7 +3134,11 @@ pub mod usage_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/skald.v1.Usage/Read");
             let mut req = request.into_request();
@@ -2576,7 +3153,11 @@ pub mod usage_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/skald.v1.Usage/Refusals");
             let mut req = request.into_request();
@@ -2587,7 +3168,13 @@ pub mod usage_client {
 }
 /// Generated server implementations.
 pub mod usage_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with UsageServer.
     #[async_trait]
@@ -2639,7 +3226,10 @@ pub mod usage_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -2683,7 +3273,10 @@ pub mod usage_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -2691,12 +3284,21 @@ pub mod usage_server {
                 "/skald.v1.Usage/Stored" => {
                     #[allow(non_camel_case_types)]
                     struct StoredSvc<T: Usage>(pub Arc<T>);
-                    impl<T: Usage> tonic::server::UnaryService<super::StoredRequest> for StoredSvc<T> {
+                    impl<T: Usage> tonic::server::UnaryService<super::StoredRequest>
+                    for StoredSvc<T> {
                         type Response = super::StoredResponse;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::StoredRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::StoredRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Usage>::stored(&inner, request).await };
+                            let fut = async move {
+                                <T as Usage>::stored(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2709,8 +3311,14 @@ pub mod usage_server {
                         let method = StoredSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2719,12 +3327,21 @@ pub mod usage_server {
                 "/skald.v1.Usage/Record" => {
                     #[allow(non_camel_case_types)]
                     struct RecordSvc<T: Usage>(pub Arc<T>);
-                    impl<T: Usage> tonic::server::UnaryService<super::UsageBatch> for RecordSvc<T> {
+                    impl<T: Usage> tonic::server::UnaryService<super::UsageBatch>
+                    for RecordSvc<T> {
                         type Response = super::Empty;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::UsageBatch>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UsageBatch>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Usage>::record(&inner, request).await };
+                            let fut = async move {
+                                <T as Usage>::record(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2737,8 +3354,14 @@ pub mod usage_server {
                         let method = RecordSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2747,12 +3370,21 @@ pub mod usage_server {
                 "/skald.v1.Usage/List" => {
                     #[allow(non_camel_case_types)]
                     struct ListSvc<T: Usage>(pub Arc<T>);
-                    impl<T: Usage> tonic::server::UnaryService<super::UsageDays> for ListSvc<T> {
+                    impl<T: Usage> tonic::server::UnaryService<super::UsageDays>
+                    for ListSvc<T> {
                         type Response = super::UsageObjects;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::UsageDays>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UsageDays>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Usage>::list(&inner, request).await };
+                            let fut = async move {
+                                <T as Usage>::list(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2765,8 +3397,14 @@ pub mod usage_server {
                         let method = ListSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2775,12 +3413,21 @@ pub mod usage_server {
                 "/skald.v1.Usage/Read" => {
                     #[allow(non_camel_case_types)]
                     struct ReadSvc<T: Usage>(pub Arc<T>);
-                    impl<T: Usage> tonic::server::UnaryService<super::UsageObject> for ReadSvc<T> {
+                    impl<T: Usage> tonic::server::UnaryService<super::UsageObject>
+                    for ReadSvc<T> {
                         type Response = super::UsageTable;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::UsageObject>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UsageObject>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Usage>::read(&inner, request).await };
+                            let fut = async move {
+                                <T as Usage>::read(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2793,8 +3440,14 @@ pub mod usage_server {
                         let method = ReadSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2803,12 +3456,21 @@ pub mod usage_server {
                 "/skald.v1.Usage/Refusals" => {
                     #[allow(non_camel_case_types)]
                     struct RefusalsSvc<T: Usage>(pub Arc<T>);
-                    impl<T: Usage> tonic::server::UnaryService<super::RefusalsRequest> for RefusalsSvc<T> {
+                    impl<T: Usage> tonic::server::UnaryService<super::RefusalsRequest>
+                    for RefusalsSvc<T> {
                         type Response = super::RefusalTables;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::RefusalsRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RefusalsRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Usage>::refusals(&inner, request).await };
+                            let fut = async move {
+                                <T as Usage>::refusals(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2821,20 +3483,38 @@ pub mod usage_server {
                         let method = RefusalsSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -3698,9 +4378,15 @@ pub struct CacheUse {
 }
 /// Generated client implementations.
 pub mod query_scheduler_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct QuerySchedulerClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -3731,16 +4417,22 @@ pub mod query_scheduler_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> QuerySchedulerClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> QuerySchedulerClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             QuerySchedulerClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -3783,34 +4475,56 @@ pub mod query_scheduler_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.QueryScheduler/Execute");
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.QueryScheduler/Execute",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("skald.v1.QueryScheduler", "Execute"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("skald.v1.QueryScheduler", "Execute"));
             self.inner.unary(req, path, codec).await
         }
         /// Connects a querier, which announces its number of slots, receives tasks and sends outcomes.
         pub async fn work(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::WorkerMessage>,
-        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::SchedulerMessage>>, tonic::Status>
-        {
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::SchedulerMessage>>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.QueryScheduler/Work");
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.QueryScheduler/Work",
+            );
             let mut req = request.into_streaming_request();
-            req.extensions_mut().insert(GrpcMethod::new("skald.v1.QueryScheduler", "Work"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("skald.v1.QueryScheduler", "Work"));
             self.inner.streaming(req, path, codec).await
         }
     }
 }
 /// Generated server implementations.
 pub mod query_scheduler_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with QuerySchedulerServer.
     #[async_trait]
@@ -3821,7 +4535,9 @@ pub mod query_scheduler_server {
             request: tonic::Request<super::ExecuteRequest>,
         ) -> std::result::Result<tonic::Response<super::TaskOutcome>, tonic::Status>;
         /// Server streaming response type for the Work method.
-        type WorkStream: tonic::codegen::tokio_stream::Stream<Item = std::result::Result<super::SchedulerMessage, tonic::Status>>
+        type WorkStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::SchedulerMessage, tonic::Status>,
+            >
             + std::marker::Send
             + 'static;
         /// Connects a querier, which announces its number of slots, receives tasks and sends outcomes.
@@ -3851,7 +4567,10 @@ pub mod query_scheduler_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -3895,7 +4614,10 @@ pub mod query_scheduler_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -3903,12 +4625,23 @@ pub mod query_scheduler_server {
                 "/skald.v1.QueryScheduler/Execute" => {
                     #[allow(non_camel_case_types)]
                     struct ExecuteSvc<T: QueryScheduler>(pub Arc<T>);
-                    impl<T: QueryScheduler> tonic::server::UnaryService<super::ExecuteRequest> for ExecuteSvc<T> {
+                    impl<
+                        T: QueryScheduler,
+                    > tonic::server::UnaryService<super::ExecuteRequest>
+                    for ExecuteSvc<T> {
                         type Response = super::TaskOutcome;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ExecuteRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ExecuteRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as QueryScheduler>::execute(&inner, request).await };
+                            let fut = async move {
+                                <T as QueryScheduler>::execute(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -3921,8 +4654,14 @@ pub mod query_scheduler_server {
                         let method = ExecuteSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -3931,16 +4670,26 @@ pub mod query_scheduler_server {
                 "/skald.v1.QueryScheduler/Work" => {
                     #[allow(non_camel_case_types)]
                     struct WorkSvc<T: QueryScheduler>(pub Arc<T>);
-                    impl<T: QueryScheduler> tonic::server::StreamingService<super::WorkerMessage> for WorkSvc<T> {
+                    impl<
+                        T: QueryScheduler,
+                    > tonic::server::StreamingService<super::WorkerMessage>
+                    for WorkSvc<T> {
                         type Response = super::SchedulerMessage;
                         type ResponseStream = T::WorkStream;
-                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<tonic::Streaming<super::WorkerMessage>>,
+                            request: tonic::Request<
+                                tonic::Streaming<super::WorkerMessage>,
+                            >,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as QueryScheduler>::work(&inner, request).await };
+                            let fut = async move {
+                                <T as QueryScheduler>::work(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -3953,20 +4702,38 @@ pub mod query_scheduler_server {
                         let method = WorkSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
