@@ -136,7 +136,7 @@ impl<'n> LevelDetector<'n> {
             return Some(Found::stated(level));
         }
         let found = match line.trim_ascii_start() {
-            json @ [b'{', rest @ ..] if rest.trim_ascii_start().starts_with(b"\"") => self.of_json(json, nesting),
+            json @ [b'{', rest @ ..] if begins_member(rest) => self.of_json(json, nesting),
             _ if traces::begins(line) => Some(Found::stated("error")),
             _ => match self.of_text(line, nesting) {
                 word if word.is_none_or(|word| word.is_in_sentence) && traces::follows(line) => {
@@ -147,6 +147,12 @@ impl<'n> LevelDetector<'n> {
         };
         found.filter(|found| found.level != UNKNOWN)
     }
+}
+
+/// Returns true if `text` begins with a quoted key, unless Ruby's `=>` follows that.
+fn begins_member(text: &[u8]) -> bool {
+    let Some(key) = text.trim_ascii_start().strip_prefix(b"\"") else { return false };
+    key.iter().position(|byte| *byte == b'"').is_none_or(|end| !key[end + 1..].trim_ascii_start().starts_with(b"=>"))
 }
 
 /// Skips `2026-01-31T12:00:00.1Z stdout F `.

@@ -40,10 +40,11 @@ macro_rules! roles {
 
 roles! {
     OtherLevel: b"level" | b"lvl" | b"lev" | b"lv" | b"l" | b"loglevel" | b"loglvl" | b"logginglevel" | b"loggerlevel"
-        | b"levelname" | b"levellabel" | b"leveltext" | b"levelstr"
+        | b"levelname" | b"levellabel" | b"leveltext" | b"levelstr" | b"loglevelname" | b"eventlevel"
         | b"severity" | b"sev" | b"logseverity" | b"errorseverity" | b"syslogseverity"
         | b"severitylevel" | b"severityname" | b"severitylabel" | b"severitytext";
-    Kind: b"type" | b"logtype" | b"eventtype" | b"category" | b"status" | b"result" | b"priority" | b"pri" | b"tags";
+    Kind: b"type" | b"logtype" | b"eventtype" | b"category" | b"status" | b"result" | b"priority" | b"pri" | b"tags"
+        | b"messagetype" | b"msgtype" | b"kind" | b"state" | b"outcome" | b"at";
     Message: b"msg" | b"message" | b"log" | b"shortmessage" | b"fullmessage" | b"logmessage" | b"textpayload";
     Text: b"m" | b"text" | b"body" | b"event" | b"line" | b"content" | b"description" | b"reason"
         | b"data" | b"raw" | b"payload" | b"output" | b"stderr" | b"exception" | b"stack" | b"stacktrace";

@@ -224,7 +224,9 @@ fn in_context(line: &[u8], start: usize, level: &'static str) -> Option<Word> {
     let rest = &line[start..line.len().min(start + CONTEXT_BYTES_MAX)];
     let (word, after) = rest.split_at(rest.iter().take_while(|byte| byte.is_ascii_alphabetic()).count());
     let is_idle_key = |value| !keys::is_error(word) || !is_real_error(value);
-    if ends_within_address(before) || value_of_key(before, word, after).is_some_and(is_idle_key) {
+    // A script may name itself before its level: `/opt/backup.sh[ERROR]`.
+    let is_tag = before.ends_with(b"[") && word.iter().all(u8::is_ascii_uppercase);
+    if !is_tag && ends_within_address(before) || value_of_key(before, word, after).is_some_and(is_idle_key) {
         return None;
     }
     let is_in_sentence = matches!((before, after), ([.., b'a'..=b'z', b' '], _) | ([], [b' ', b'a'..=b'z', ..]))

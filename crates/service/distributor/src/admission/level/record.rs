@@ -2,6 +2,9 @@
 //!
 //! In order: a field with one of the tenant's names, a field with another name for a level, a level that the message
 //! states, a field such as `status`, an `error` with a real text, and a level word in a sentence of the message.
+//!
+//! A nested field may describe something else, such as a configuration or the labels of a pod. So the message comes before
+//! one with another name, and the line within `log` also before one at the greatest depth.
 
 use std::{
     cell::Cell,
@@ -17,7 +20,7 @@ use super::{
     Found, LevelDetector, Stated, UNKNOWN, headers,
     keys::{self, Role},
     keyword,
-    numbered::{self, Numbered},
+    numbered::{self, Numbered, is_number},
     of_word, stated,
 };
 
@@ -31,16 +34,19 @@ const NESTING_MAX: usize = 3;
 const MESSAGES_MAX: usize = 4;
 
 /// What programs write for the absence of an error.
-const NO_ERRORS: [&str; 11] =
-    ["", "nil", "null", "none", "undefined", "false", "no", "no error", "n/a", "ok", "success"];
+const NO_ERRORS: [&str; 13] =
+    ["", "nil", "null", "none", "undefined", "false", "no", "no error", "no_error", "noerror", "n/a", "ok", "success"];
 
 /// The first field of each role that says something.
 #[derive(Default)]
 struct Record<'a> {
     stated: Option<Stated<'static>>,
     other_level: Option<&'static str>,
+    /// One of the tenant's names at [`DEPTH_MAX`].
+    deep_level: Option<&'static str>,
     kind: Option<&'static str>,
     has_error: bool,
+    wraps_line: bool,
     /// They are read only if no field states the level.
     messages: SmallVec<[Written<'a>; MESSAGES_MAX]>,
 }
@@ -76,10 +82,10 @@ impl LevelDetector<'_> {
             }
             None => {}
         }
-        if let Some(level) = record.other_level {
+        if let Some(level) = record.other_level.or(if record.wraps_line { None } else { record.deep_level }) {
             return Some(Found::stated(level));
         }
-        match (of_messages(), record.kind) {
+        match (of_messages(), record.deep_level.or(record.kind)) {
             (Some(found), _) if !found.is_in_sentence => Some(found),
             (_, Some(level)) => Some(Found::stated(level)),
             (found, None) if record.has_error => Some(Found::at_least_error(found)),
@@ -94,9 +100,10 @@ impl LevelDetector<'_> {
             Some(Role::Level) => Role::Level,
             _ if keys::is_error(parent) => Role::Error,
             Some(role) => role,
-            None if key == b"name" && self.keys.is_level(parent) => Role::OtherLevel,
+            None if matches!(key, b"name" | b"label" | b"value") && self.keys.is_level(parent) => Role::OtherLevel,
             None => return,
         };
+        let level = || of_word(value.text).filter(|level| *level != UNKNOWN);
         match role {
             Role::Error => record.has_error = record.has_error || is_real_error(value.text),
             Role::Kind if depth == 1 + usize::from(is_element) && record.kind.is_none() => {
@@ -104,12 +111,17 @@ impl LevelDetector<'_> {
                 record.kind = word.iter().all(u8::is_ascii_alphabetic).then(|| keyword::find(word)).flatten();
             }
             _ if !may_hold_level(&member) => {}
-            Role::Level if record.stated.is_none() => record.stated = stated(value.text),
-            Role::OtherLevel if record.other_level.is_none() => {
-                record.other_level = of_word(value.text).filter(|level| *level != UNKNOWN);
+            Role::Level if depth == DEPTH_MAX && !is_number(value.text) => {
+                record.deep_level = record.deep_level.or_else(level);
             }
+            Role::Level if record.stated.is_none() => record.stated = stated(value.text),
+            Role::OtherLevel if depth > 1 && !self.keys.is_level(parent) => record.kind = record.kind.or_else(level),
+            Role::OtherLevel => record.other_level = record.other_level.or_else(level),
             Role::Text if depth > 1 => {}
-            Role::Message | Role::Text if record.messages.len() < MESSAGES_MAX => record.messages.push(value),
+            Role::Message | Role::Text if record.messages.len() < MESSAGES_MAX => {
+                record.wraps_line |= depth == 1 && key == json::WRAPPER_KEY.as_bytes();
+                record.messages.push(value);
+            }
             _ => {}
         }
     }
@@ -193,8 +205,9 @@ fn walk<'a>(line: &'a [u8], visit: &mut VisitMember<'a, '_>) -> usize {
 
 /// Returns whether the value of a key such as `error` reports one. A fraction is a measurement.
 pub(super) fn is_real_error(value: &[u8]) -> bool {
-    // Go's encoder escapes the brackets of `<nil>`.
-    let value = without_punctuation(if value == br"\u003cnil\u003e" { &[] } else { value });
+    // Go prints nil as `%!s(<nil>)` in place of a string, and its encoder escapes the brackets.
+    let value = value.strip_prefix(b"%!s(").unwrap_or(value);
+    let value = without_punctuation(if value.starts_with(br"\u003cnil\u003e") { &[] } else { value });
     match str::from_utf8(value).ok().and_then(|text| text.parse::<f64>().ok()) {
         Some(number) => number != 0.0 && number.fract() == 0.0,
         None => !NO_ERRORS.iter().any(|text| value.eq_ignore_ascii_case(text.as_bytes())),

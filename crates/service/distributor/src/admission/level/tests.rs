@@ -351,6 +351,9 @@ fn an_envelope_keeps_the_level() {
     check(
         r#"
         warn     {"log":"{\"level\":\"error\"}","level":"warn"}
+        error    {"kubernetes":{"labels":{"level":"debug"}},"log":"{\"level\":\"error\"}"}
+        error    {"log":"ERROR x","kubernetes":{"annotations":{"log-level":"info"}}}
+        warn     {"log":"x","app":{"log":{"level":"warn"}}}
         error    Mar  1 12:00:00 web-1 shop[7]: {"msg":"set level=debug now","level":"error"}
         error    Mar  1 12:00:00 web-1 shop[7]: {"level":50,"time":1,"msg":"x"}
         info     12:00:00 INFO received {"level":"error"}
@@ -373,6 +376,7 @@ fn a_level_word_counts_only_in_a_message() {
         error    exit code 1, stdout="no info", stderr="Error 2003: no route"
         error    sda: sector=7 failed with error 5
         error    /api/cart|ERROR|x
+        error    /opt/backup.sh[ERROR] x
         error    ERROR:root:user=ann is locked
         warn     [12:00:00][WARN][pid=7] no error
         warn     [12:00:00][pid=7][WARN] no error
@@ -395,6 +399,13 @@ fn other_names_of_a_level() {
         error    {"status":"info","message":"ERROR x"}
         error    12:00:00 [level=error] x
         error    time=1,level=error,msg=x
+        error    at=error code=H12 desc="Request timeout"
+        error    {"messageType":"ERROR","text":"x"}
+        error    {"level":{"label":"error"}}
+        error    {"msg":"ERROR x","config":{"log_level":"debug"}}
+        warn     {"msg":"an error","meta":{"levelname":"WARNING"}}
+        warn     {"message":"ERROR count reset","app":{"log":{"level":"warn"}}}
+        error    {"request":{"headers":{"severity":"info"}},"level":"error"}
         "#,
     );
 }
@@ -410,6 +421,7 @@ fn an_error_field_needs_a_real_text() {
     check_each_wrapped(
         r#"
         unknown  msg="backup done" err=<nil> error= Error="" err=0
+        unknown  msg=resolved error=NOERROR err=%!s(<nil>)
         unknown  done, error: <nil> Result(error=null, rows=1) {'error': None}
         error    {"msg":"cannot load user info","error":"disk full"}
         error    {"msg":"x","err":{"type":"Timeout"}}
@@ -437,6 +449,7 @@ fn malformed_json_keeps_its_level() {
         error    {"id":1} ERROR x
         warn     {'level': 'WARNING', 'debug': 1}
         warn     {main} WARN x
+        error    {"debug"=>true, "level"=>"error"}
         "#,
     );
 }
