@@ -20,8 +20,8 @@ use crate::{
 const SAMPLE_BYTES: usize = 1 << 20;
 const EVIDENCE_BYTES_MAX: usize = 64 << 10;
 
-/// Two bytes of an East Asian code page often happen to be a character of UTF-8. In a line, there are hardly ever more of
-/// these for each invalid sequence.
+/// Two bytes of a code page may happen to be a character of UTF-8, in East Asian ones often. In a line, there are hardly
+/// ever more of these for each invalid sequence.
 const VALID_BY_CHANCE_MAX: usize = 3;
 
 /// The encoding of a file's lines that are not UTF-8.
@@ -47,6 +47,8 @@ pub(crate) struct ByLine<'a> {
     given: Option<CodePage>,
     /// Set at the first line to convert.
     charset: &'a Cell<Option<Charset>>,
+    /// The converted lines so far, less those of UTF-8 beyond ASCII.
+    converted_lead: i64,
     /// The start of a line whose end is not read yet.
     pending: Vec<u8>,
     /// The error of the input, which is due after the text before it.
@@ -57,7 +59,7 @@ pub(crate) struct ByLine<'a> {
 impl<'a> ByLine<'a> {
     /// Without a `given` encoding, the reader looks ahead, so `input` must not be a pipe.
     pub(crate) fn new(input: Box<dyn Read + 'a>, given: Option<CodePage>, charset: &'a Cell<Option<Charset>>) -> Self {
-        Self { input, given, charset, pending: Vec::new(), error: None, text: Cursor::default() }
+        Self { input, given, charset, converted_lead: 0, pending: Vec::new(), error: None, text: Cursor::default() }
     }
 
     /// Reads whole lines. Returns none at the end of the input, or before its error.
@@ -93,9 +95,12 @@ impl<'a> ByLine<'a> {
         let mut text = Vec::with_capacity(lines.len());
         for line in lines.split_inclusive(|byte| *byte == b'\n') {
             let encoding = if needs_conversion(line) { self.encoding(lines) } else { UTF_8 };
-            if encoding == UTF_8 || is_damaged_utf8(line, encoding) {
+            let is_code_page_likely = self.converted_lead > 0 || !encoding.is_single_byte();
+            if encoding == UTF_8 || is_damaged_utf8(line, is_code_page_likely) {
+                self.converted_lead -= i64::from(!line.is_ascii());
                 text.extend_from_slice(line);
             } else {
+                self.converted_lead += 1;
                 text.extend_from_slice(encoding.decode_without_bom_handling(line).0.as_bytes());
             }
         }
@@ -120,7 +125,7 @@ impl<'a> ByLine<'a> {
         self.input = Box::new(rest.into_reader());
         let mut evidence = Vec::new();
         for line in sample.split_inclusive(|byte| *byte == b'\n') {
-            if evidence.len() < EVIDENCE_BYTES_MAX && needs_conversion(line) && !is_damaged_utf8(line, UTF_8) {
+            if evidence.len() < EVIDENCE_BYTES_MAX && needs_conversion(line) && !is_damaged_utf8(line, false) {
                 evidence.extend_from_slice(line);
             }
         }
@@ -144,15 +149,14 @@ impl Read for ByLine<'_> {
 }
 
 /// Programs cut long values within a character. Returns whether `line` has enough valid characters to be such UTF-8, rather
-/// than text in `encoding`.
-fn is_damaged_utf8(line: &[u8], encoding: CodePage) -> bool {
+/// than text in a code page.
+fn is_damaged_utf8(line: &[u8], is_code_page_likely: bool) -> bool {
     let (mut valid, mut invalid) = (0, 0);
     for chunk in line.utf8_chunks() {
         valid += chunk.valid().chars().filter(|c| !c.is_ascii()).count();
         invalid += usize::from(!chunk.invalid().is_empty());
     }
-    let is_east_asian = encoding != UTF_8 && !encoding.is_single_byte();
-    if is_east_asian { valid > invalid * VALID_BY_CHANCE_MAX } else { valid >= invalid.max(1) }
+    if is_code_page_likely { valid > invalid * VALID_BY_CHANCE_MAX } else { valid >= invalid.max(1) }
 }
 
 /// ISO-2022-JP has only the bytes of ASCII, and shows by the escape sequence that begins its kanji.

@@ -98,7 +98,7 @@ pub struct Entries {
     dated: u64,
     /// The lines with a time, less those without one. Stack traces do not count.
     dated_lead: i64,
-    /// The first line or record, such as `line 7`, with bytes that could not be decoded.
+    /// Describes the first line or record with bytes that could not be decoded: `line 7 is not UTF-8`.
     pub first_garbled: Option<String>,
     /// The number of entries that state no time.
     pub undated: u64,
@@ -227,7 +227,9 @@ impl Entries {
         let is_garbled =
             matches!(text, Cow::Owned(_)) || self.is_converted() && text.contains(char::REPLACEMENT_CHARACTER);
         if is_garbled && self.first_garbled.is_none() {
-            self.first_garbled = Some(self.place());
+            // A line of damaged UTF-8 is not converted, whatever the other lines are.
+            let encoding = if matches!(text, Cow::Owned(_)) { encoding_rs::UTF_8.name() } else { self.encoding() };
+            self.first_garbled = Some(format!("{} is not {encoding}", self.place()));
         }
         self.look_for_unused_time(&text, now);
         let found = self.times.as_mut().and_then(|times| times.find(&text));
@@ -260,8 +262,9 @@ impl Entries {
 
     /// Adds `line` to the last entry.
     fn join(&mut self, line: &str, has_time: bool, read_bytes: usize) {
-        self.joined_times += u64::from(has_time);
         if self.first_joined.is_none() && matches!(self.joining, Joining::Likely) && self.is_dated() {
+            let has_next_time = || self.times.as_ref().is_some_and(|times| times.has_next_time(line));
+            self.joined_times += u64::from(has_time || !is_trace_line(line) && has_next_time());
             let has_own_level = self.held.last().is_some_and(|open| has_own_level(&open.text, line));
             let looks_like_record = has_own_level || self.may_have_time(line) || self.joined_times >= JOINED_TIMES_MAX;
             self.first_joined = looks_like_record.then_some(self.lines);

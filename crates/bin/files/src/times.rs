@@ -264,9 +264,18 @@ impl Times {
             return true;
         }
         if self.is_quoted(&found) {
-            return found.is_in_head() && found.follows_name() && self.is_next(&found, self.cursor);
+            return (found.is_in_head() || found.precedes_level()) && self.may_be_of_another_program(&found);
         }
         found.is_in_head() || self.is_in_position(&found)
+    }
+
+    /// Returns whether `line` has a time that the next record might have, in whatever position.
+    pub(crate) fn has_next_time(&self, line: &str) -> bool {
+        self.in_line(&without_colours(line)).is_some_and(|found| self.may_be_of_another_program(&found))
+    }
+
+    fn may_be_of_another_program(&self, found: &Found<'_>) -> bool {
+        found.follows_name() && self.is_next(found, self.cursor)
     }
 
     fn in_line<'a>(&self, line: &'a str) -> Option<Found<'a>> {

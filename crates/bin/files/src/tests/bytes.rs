@@ -69,6 +69,8 @@ fn a_line_of_a_code_page_may_look_like_damaged_utf8() {
     let chunks = Vec::from_iter(GBK.encode(lines[1]).0.utf8_chunks().map(|chunk| chunk.valid().chars().count()));
     assert_eq!(chunks, [3, 0]);
     assert_eq!(Read::of("a", &GBK.encode(&lines.join("\n")).0, false).texts(), lines);
+    let lines = ["Die Größe wurde überschritten", "„Gruß“", "«CAFÉ»"];
+    assert_eq!(Read::of("a", &WINDOWS_1252.encode(&lines.join("\n")).0, false).texts(), lines);
 }
 
 #[test]

@@ -104,11 +104,20 @@ impl<'a> Found<'a> {
         self.written.form == Form::NoDate && !self.in_message && !self.is_in_row() && self.words <= 2
     }
 
+    /// Returns whether the next word is a level in capitals.
+    pub(super) fn precedes_level(&self) -> bool {
+        let word = self.after().trim_start_matches([' ', '\t', '[', ']']).split([' ', '\t', ']', ':']).next();
+        word.is_some_and(|word| !word.contains(char::is_lowercase) && level::named(word.as_bytes()).is_some())
+    }
+
+    fn after(&self) -> &'a str {
+        self.line.get(self.before.len() + self.written.text.len()..).unwrap_or_default()
+    }
+
     /// True in a row of a table or an item of a list, which a message may quote.
     fn is_in_row(&self) -> bool {
-        let after = self.line.get(self.before.len() + self.written.text.len()..).unwrap_or_default();
         match self.before {
-            "(" | "\"" => after.trim_start_matches('"').starts_with(','),
+            "(" | "\"" => self.after().trim_start_matches('"').starts_with(','),
             before => before.starts_with('|') || before == "- ",
         }
     }

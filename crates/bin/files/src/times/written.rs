@@ -182,7 +182,7 @@ impl<'a> Written<'a> {
 
     fn ending(self, text: &'a str, rest: &str) -> Self {
         let text = &text[..text.len() - rest.len()];
-        let has_weak_zone = text.ends_with(" Z") && matches!(rest.as_bytes(), [b' ', b'a'..=b'z', ..]);
+        let has_weak_zone = text.ends_with(" Z") && rest.starts_with([' ', ':']);
         Self { text, has_weak_zone, ..self }
     }
 }

@@ -198,8 +198,7 @@ impl<'a> Push<'a> {
         let Some((file, entries)) = &mut self.current else { return Ok(()) };
         let was_intact = entries.first_garbled.is_none();
         chunk.iter().try_for_each(|line| entries.add(line, session::now()))?;
-        let garbled = entries.first_garbled.as_ref().filter(|_| was_intact);
-        let garbled = garbled.map(|place| Remark::garbled(place, entries.encoding()));
+        let garbled = if was_intact { entries.first_garbled.clone().map(Remark::garbled) } else { None };
         let has_lone_returns = file.is_plain_text()
             && chunk.last().is_some_and(|line| !line.contains(&b'\n') && line.trim_ascii().contains(&b'\r'));
         self.remarks.extend(garbled.into_iter().chain(has_lone_returns.then(Remark::lone_returns)));

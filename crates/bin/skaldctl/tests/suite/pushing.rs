@@ -173,11 +173,12 @@ async fn error_responses() {
 #[tokio::test]
 async fn code_pages_times_and_stack_traces() {
     // Option, input, exit status, pushed lines, part of stderr.
-    let cases: [(&str, &[u8], i32, &[&str], &str); 10] = [
+    let cases: [(&str, &[u8], i32, &[&str], &str); 11] = [
         ("--encoding=1252", b"K\xf6ln\r\n", 0, &["Köln"], "sent 1"),
         ("--encoding=cp936", b"\xd6\xa7\xb8\xb6", 0, &["支付"], "sent 1"),
         ("--encoding=1252", "\u{feff}Köln".as_bytes(), 0, &["Köln"], "sent 1"),
         ("--encoding=gbk", b"a\xff", 0, &["a\u{fffd}"], "line 1 is not GBK"),
+        ("--encoding=latin1", b"\xc3\xbc \xc3", 0, &["ü \u{fffd}"], "line 1 is not UTF-8"),
         ("--encoding=cp850", b"", 2, &[], "iconv -f cp850"),
         ("--encoding=utf-8", b"a\nb \xff", 0, &["a", "b \u{fffd}"], "line 2 is not UTF-8"),
         ("-", b"a\nK\xf6ln", 0, &["a", "Köln"], "encoding detected: stdin (windows-1252)"),

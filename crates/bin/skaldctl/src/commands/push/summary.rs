@@ -63,8 +63,8 @@ impl Remark {
         Self { is_warning: false, kind, detail, advice }
     }
 
-    pub(super) fn garbled(place: &str, encoding: &str) -> Self {
-        let detail = Some(format!("{place} is not {encoding}"));
+    pub(super) fn garbled(description: String) -> Self {
+        let detail = Some(description);
         Self { is_warning: true, kind: "invalid bytes are sent as U+FFFD", detail, advice: "see --encoding" }
     }
 
