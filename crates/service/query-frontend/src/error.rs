@@ -69,7 +69,7 @@ impl QueryError {
 
     /// Returns whether the request was found wrong or too costly.
     pub(crate) fn is_refusal(&self) -> bool {
-        matches!(self.status, 400 | 429)
+        self.status == 400 || self.is_out_of_memory()
     }
 
     /// Adds the configured `timeout` to the message of a timeout error.

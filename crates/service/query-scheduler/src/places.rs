@@ -60,7 +60,7 @@ impl Queries {
         query.add_task()
     }
 
-    /// Keeps the place of a query for its next task. A task that is too large ends quickly, so without this a whole
+    /// Keeps the place or the trial of a query for its next task. A task that is too large ends quickly, so without this a whole
     /// crowd could begin before the first query is back with the parts.
     pub(crate) fn expect_task(&mut self, query: &Arc<Query>, now: Instant) {
         self.expected.insert(query.id, (query.add_task(), now + KEPT_FOR));
@@ -77,7 +77,7 @@ impl Queries {
         let queries = self.known.values().filter_map(Weak::upgrade);
         let places = PLACES_PER_SLOT * slots as usize;
         if self.known.len() <= places {
-            return queries.for_each(|query| query.allow(true, true));
+            return queries.for_each(|query| query.allow(true, true, true));
         }
         let queries: Vec<_> = queries.collect();
         let census = Census::of(&queries);
@@ -85,8 +85,10 @@ impl Queries {
             || self.crowded_until.is_some_and(|until| now < until);
         for query in &queries {
             // Tasks that are preempted, or whose query is refused later, are wasted. In a crowd, most would be.
-            let may_try = !is_crowded || query.owner.class == Class::Rule || census.is_alone(query);
-            query.allow(census.has_place_for(&query.owner, places, is_crowded), may_try);
+            let may_preempt = !is_crowded || query.owner.class == Class::Rule || census.is_alone(query);
+            // A crowd may consist of small queries. These end soon, whereas large ones use up the trials.
+            let may_try = may_preempt || query.is_on_trial() || census.on_trial < slots as usize;
+            query.allow(census.has_place_for(&query.owner, places, is_crowded), may_try, may_preempt);
         }
     }
 }
@@ -96,6 +98,7 @@ impl Queries {
 struct Census<'a> {
     taken: usize,
     waiting: usize,
+    on_trial: usize,
     /// The places of each tenant.
     tenants: BTreeMap<&'a str, usize>,
     /// By tenant and login. Actors do not count, because a client can invent them.
@@ -117,6 +120,7 @@ impl<'a> Census<'a> {
             let places = usize::from(query.holds_place());
             census.taken += places;
             census.waiting += usize::from(!query.has_begun());
+            census.on_trial += usize::from(query.is_on_trial());
             *census.tenants.entry(&query.owner.tenant).or_default() += places;
             let user = census.users.entry(query.owner.user()).or_default();
             user.queries += 1;

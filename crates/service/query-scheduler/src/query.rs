@@ -41,11 +41,13 @@ pub(crate) struct Query {
     /// Running tasks that wait for the bucket or for another process.
     idle: AtomicU32,
     has_begun: AtomicBool,
+    has_run: AtomicBool,
     was_preempted: AtomicBool,
     was_refused: AtomicBool,
     // The latest decision of `crate::places`.
     may_begin: AtomicBool,
     may_try: AtomicBool,
+    may_preempt: AtomicBool,
 }
 
 impl Query {
@@ -57,10 +59,12 @@ impl Query {
             running: 0.into(),
             idle: 0.into(),
             has_begun: matches!(id, QueryId::Request(_)).into(),
+            has_run: false.into(),
             was_preempted: false.into(),
             was_refused: false.into(),
             may_begin: false.into(),
             may_try: false.into(),
+            may_preempt: false.into(),
         }
     }
 
@@ -87,10 +91,16 @@ impl Query {
         self.has_begun() && (self.running() == 0 || self.running() > self.idle.load(Relaxed))
     }
 
-    /// Sets whether it may begin, and whether it may run a task on the chance that it is small.
-    pub(crate) fn allow(&self, may_begin: bool, may_try: bool) {
+    /// True if it has run a preemptible task, and still waits to begin.
+    pub(crate) fn is_on_trial(&self) -> bool {
+        self.has_run.load(Relaxed) && !self.has_begun()
+    }
+
+    /// Sets whether it may begin, run a task on the chance that it is small, and stop another task for that.
+    pub(crate) fn allow(&self, may_begin: bool, may_try: bool, may_preempt: bool) {
         self.may_begin.store(may_begin, Relaxed);
         self.may_try.store(may_try, Relaxed);
+        self.may_preempt.store(may_preempt, Relaxed);
     }
 
     /// True if its tasks may take CPU slots.
@@ -105,7 +115,7 @@ impl Query {
 
     /// True if another task may be stopped for its preemptible one.
     pub(crate) fn may_preempt(&self) -> bool {
-        self.may_try.load(Relaxed) && self.may_start_preemptible()
+        self.may_preempt.load(Relaxed) && self.may_start_preemptible()
     }
 
     pub(crate) fn note_preempted(&self) {
@@ -127,6 +137,7 @@ impl Query {
         if self.is_admitted() {
             self.begin();
         }
+        self.has_run.store(true, Relaxed);
         self.running.fetch_add(1, Relaxed);
         RunningGuard { query: self.clone(), is_idle: false }
     }

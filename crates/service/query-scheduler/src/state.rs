@@ -216,7 +216,7 @@ impl State {
         let slots = self.slots();
         if let Some(task) = self.take_running(worker, done.id) {
             let has_begun = task.query.has_begun();
-            if has_begun && is_too_large(&done) {
+            if is_too_large(&done) {
                 self.queries.expect_task(&task.query, now);
             }
             let outcome = done.outcome.map(|outcome| pb::TaskOutcome { querier, slots, has_begun, ..outcome });

@@ -49,6 +49,15 @@ impl Rig {
         self
     }
 
+    /// Uses up the trials of a crowd, with queries that turn out large.
+    fn without_trials(mut self) -> Self {
+        for name in ["a-large", "a-larger"] {
+            assert_eq!(self.ask(name), name);
+            self.divide(name);
+        }
+        self
+    }
+
     /// Lets the time to begin pass, and returns whether the task is refused.
     fn is_refused(&mut self, (number, outcome): &mut Call) -> bool {
         self.state.refuse_if_waiting(*number, self.now);
@@ -59,7 +68,7 @@ impl Rig {
 
 #[test]
 fn a_place_is_kept_for_the_parts_of_a_task_but_not_for_ever() {
-    let mut rig = Rig::full().crowded();
+    let mut rig = Rig::full().crowded().without_trials();
     assert_eq!(rig.ask("a5 a6"), "");
     let _part = rig.call("a1", true);
     assert_eq!(rig.events(), "a1");
@@ -70,13 +79,14 @@ fn a_place_is_kept_for_the_parts_of_a_task_but_not_for_ever() {
 
 #[test]
 fn other_tenants_and_users_and_rules_start_although_all_places_are_taken() {
-    assert_eq!(Rig::full().crowded().ask("a5 b1 b2 b3"), "b1 b2", "two tenants have two places each");
-    assert_eq!(Rig::full().crowded().ask("a5 a6@ann a7@ann"), "a6@ann");
-    assert_eq!(Rig::full().crowded().add("a-rule a-without-ticket"), "a-rule a-without-ticket");
+    let rig = || Rig::full().crowded().without_trials();
+    assert_eq!(rig().ask("a5 b1 b2 b3"), "b1 b2", "two tenants have two places each");
+    assert_eq!(rig().ask("a5 a6@ann a7@ann"), "a6@ann");
+    assert_eq!(rig().add("a-rule a-without-ticket"), "a-rule a-without-ticket");
 }
 
 #[test]
-fn a_small_query_is_tried_without_a_place_unless_there_is_a_crowd() {
+fn a_small_query_is_tried_without_a_place_until_large_ones_of_a_crowd_use_up_the_trials() {
     let mut rig = Rig::full();
     let (_, mut outcome) = rig.call("a5", false);
     assert_eq!(rig.ask("a6"), "a5");
@@ -85,7 +95,23 @@ fn a_small_query_is_tried_without_a_place_unless_there_is_a_crowd() {
     let crowd: Vec<_> = (10..27).map(|number| format!("a{number}")).collect();
     assert_eq!(rig.ask(&crowd.join(" ")), "");
     assert_eq!(rig.report(false, true), "", "nothing is preempted");
-    assert_eq!(rig.finish("a6"), "");
+    assert_eq!([rig.divide("a6"), rig.divide("a26")], ["a26", ""]);
+    let _part = rig.call("a6", false);
+    assert_eq!(rig.events(), "a6", "its trial goes on");
+}
+
+#[test]
+fn a_crowd_of_small_queries_passes_the_long_queries_of_its_user() {
+    let mut rig = Rig::new(16);
+    assert_eq!(rig.ask("a1 a2 a1 a2"), "a1 a2");
+    let panels: Vec<_> = (10..70).map(|number| format!("a{number}")).collect();
+    let (mut started, mut finished) = (rig.ask(&panels.join(" ")), Vec::new());
+    while !started.is_empty() {
+        let next = rig.finish(&started);
+        finished.push(std::mem::replace(&mut started, next));
+    }
+    finished.sort();
+    assert_eq!(finished, panels);
 }
 
 #[test]
@@ -163,7 +189,7 @@ fn few_queries_of_a_dashboard_or_a_crowd_are_under_way_and_all_end() {
             // The last few are no crowd, and are tried too.
             if queries - finished.len() > 16 {
                 let under_way = finished.values().filter(|&&count| count < 5).count();
-                assert!(under_way <= 4, "{under_way} of {queries}");
+                assert!(under_way <= 6, "{under_way} of {queries} for four places and two trials");
             }
         }
         assert_eq!(finished.into_values().collect::<Vec<_>>(), vec![5; queries]);
