@@ -39,7 +39,7 @@ async fn a_user_chooses_among_own_tenants() -> Result<()> {
 
 /// Sets `window.isTailOpen` once the server has accepted a live tail.
 const WATCH_TAIL: &str = "const real = fetch; window.fetch = (url, options) => real(url, options).then((answer) => {
-    window.isTailOpen ||= String(url).includes('/tail');
+    window.isTailOpen ||= answer.ok && String(url).includes('/tail');
     return answer;
 });";
 
@@ -57,7 +57,7 @@ async fn no_user_sees_the_lines_of_another_tenant_or_the_history_of_another_user
         };
         std::fs::write(&file, format!("users: [{}]", Vec::from_iter(names.iter().map(entry)).join(", ")))
     };
-    write_users(&["ann"])?;
+    write_users(&["ann", "renewed"])?;
     server.kill().await?;
     server.set(&format!("-auth.users_file={}", file.path().display()));
     server.restart().await?;
@@ -95,6 +95,11 @@ async fn no_user_sees_the_lines_of_another_tenant_or_the_history_of_another_user
 
     browser.run(WATCH_TAIL).await?;
     browser.click("#live", "").await?;
+    browser.until("window.isTailOpen").await?;
+    // A proxy renews the login, and then the one of the open tail ends.
+    log_in("renewed").await?;
+    browser.run("window.isTailOpen = false").await?;
+    write_users(&["renewed"])?;
     browser.until("window.isTailOpen").await?;
     write_users(&["bob"])?;
     browser.shows("#notice", "access has ended").await?;

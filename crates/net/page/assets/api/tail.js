@@ -19,7 +19,7 @@ const LATE_MS = 10_000;
 /** Delay before reconnecting. */
 const AGAIN_MS = 2000;
 
-/** The start of the reason with which the server ends the tail of a removed user. */
+/** The start of the reason with which the server ends the tail of a removed user or an expired token. */
 const REVOKED = 'access has ended';
 
 /** @typedef {import('../lines/lines.js').Line} Line */
@@ -65,11 +65,15 @@ async function listen(transport, text, position, view, signal) {
     const request = { query: text, categorize_labels: true, fields: 'all', cursor: position.cursor };
     const reason = await transport(request, { opened, received }, signal);
     if (signal.aborted || !hasOpened) return;
-    if (reason.startsWith(REVOKED)) throw new ApiError(403, `Live has stopped, because your ${reason}.`);
-    view.state(reason || 'The connection has ended. Trying again …');
+    // Behind a proxy for single sign-on, tokens expire every few minutes, and the next request has a new one.
+    const isRevoked = reason.startsWith(REVOKED);
+    if (!isRevoked) view.state(reason || 'The connection has ended. Trying again …');
     await pause(AGAIN_MS, signal);
     // A WebSocket does not tell why it is refused.
-    await labelNames({ from: now() - ASK_MS, to: now() }, undefined, signal).catch(throwRefusal);
+    await labelNames({ from: now() - ASK_MS, to: now() }, undefined, signal).catch((error) => {
+      if (!isRefusal(error)) return;
+      throw isRevoked ? new ApiError(403, `Live has stopped, because your ${reason}.`) : error;
+    });
   }
 }
 
@@ -86,7 +90,7 @@ async function poll(text, start, position, view, signal) {
       view.state('');
     } catch (error) {
       if (signal.aborted) return;
-      throwRefusal(error);
+      if (isRefusal(error)) throw error;
       view.state(/** @type {Error} */ (error).message);
     }
     await pause(ASK_MS, signal);
@@ -111,9 +115,9 @@ async function readAll(text, from, to, position, view, signal) {
   }
 }
 
-/** Ends the tail if trying again cannot help. @param {unknown} error */
-function throwRefusal(error) {
-  if (error instanceof ApiError && (error.status === 401 || error.status === 403)) throw error;
+/** Returns whether trying again cannot help. @param {unknown} error */
+function isRefusal(error) {
+  return error instanceof ApiError && (error.status === 401 || error.status === 403);
 }
 
 /** Reverses lines that come oldest first. A sort would leave those with equal timestamps as they are. @param {import('../lines/lines.js').Stream[]} streams */
