@@ -431,6 +431,9 @@ pub(crate) async fn users_are_tenants(cluster: &Cluster) -> Result<()> {
     let request = Access::default().http()?.build()?.get(url).header("x-scope-orgid", "another");
     let response = request.basic_auth("deploy", Some("let-me-in")).send().await?.text().await?;
     ensure!(response.contains("gateway"), "not the labels of the user's tenant: {response}");
+    let request = Access::default().http()?.build()?.get(format!("{}/status", gateway.url));
+    let status = request.basic_auth("deploy", Some("let-me-in")).send().await?.status();
+    ensure!(status == 403, "the status page, which names other tenants: {status}");
     saved_credentials_serve_only_the_own_page(&gateway).await?;
 
     for (password, expect) in [(None, "401"), (Some("let-me-in"), "0")] {

@@ -111,6 +111,11 @@ http {
       # Load balancers probe this path, and must keep sending pushes while queries are unavailable.
       error_page 502 504 =200 /healthz;
       {{- end }}
+      {{- if and (eq . "/status") $root.Values.gateway.basicAuthSecret }}
+      # The page names other tenants, and this login has no permissions.
+      default_type text/plain;
+      return 403 'This page is for operators. Open it with kubectl port-forward.\n';
+      {{- end }}
       {{- /* A POST to a ring forgets a member, in all processes. */}}
       {{- if not (and $forOperators (hasSuffix "/ring" .)) }}
       limit_except GET { deny all; }
