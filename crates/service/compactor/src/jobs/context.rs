@@ -63,7 +63,8 @@ impl Context {
     /// Takes the last reading of any queue, and fits the next job to the memory and the disk.
     pub(crate) async fn begin_job(&mut self) {
         self.bucket_time = self.time.last().trusted;
-        self.config.merge.group_streams_max = self.rewriter.memory_limit() / MEMORY_PER_MERGED_STREAM;
+        let streams_max = self.rewriter.memory_limit() / MEMORY_PER_MERGED_STREAM;
+        self.config.merge.group_streams_max = self.configured.merge.group_streams_max.min(streams_max);
         if let Some(disk) = self.sizes.disk().await {
             self.fit_jobs_to(disk);
         }

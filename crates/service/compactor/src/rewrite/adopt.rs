@@ -48,7 +48,7 @@ pub(super) fn candidates(
         let (is_complete, bytes_max) = match &group.copying {
             Copying::Nothing => continue,
             Copying::Flushed => (section.level == Level::FLUSHED && packs.is_flushed_alike(index), PACK_BYTES),
-            Copying::Merged(large) => {
+            Copying::Merged { large, .. } => {
                 (large.contains(&position) && packs.is_compacted_alike(index), MERGED_BYTES_MAX.min(held_bytes_max))
             }
             Copying::Encoded => (!index.is_as_flushed() && index.format() == SegmentFormat::NEWEST, PACK_BYTES),
@@ -73,17 +73,26 @@ fn has_one_class(index: &SectionIndex, retention: &Retention) -> bool {
     retention.uniform().is_some() || retention.classes(streams(), |labels| labels).len() <= 1
 }
 
-/// Returns the `candidates` that have a large share of the lines that their streams have in all `indexes`.
-fn with_large_share(indexes: &[Arc<SectionIndex>], mut candidates: BTreeSet<usize>) -> BTreeSet<usize> {
+/// Returns the `candidates` of a merge that have a large share of the lines that their streams have in all inputs.
+///
+/// Each copy repeats its streams, and a day with too many in its indexes is never joined. So the copies and the encoded
+/// rest together stay within `weight_max`.
+fn worth_copying(all: &Indexed, mut candidates: BTreeSet<usize>, weight_max: u64) -> BTreeSet<usize> {
+    let Indexed { inputs, indexes } = all;
     let mut totals: HashMap<u64, u64> = HashMap::new();
     for stream in indexes.iter().flat_map(|index| index.streams().iter()) {
         *totals.entry(stream.labels().hash64()).or_default() += stream.raw_bytes;
     }
+    let mut weight = inputs.iter().map(|input| input.section.index_weight()).fold(totals.len() as u64, u64::max);
     candidates.retain(|&position| {
         let streams = indexes[position].streams();
         let own: u64 = streams.iter().map(|stream| stream.raw_bytes).sum();
         let all: u64 = streams.iter().map(|stream| totals[&stream.labels().hash64()]).sum();
-        own >= all / SHARE_DIVISOR
+        if own < all / SHARE_DIVISOR {
+            return false;
+        }
+        weight = weight.saturating_add(inputs[position].section.index_weight());
+        weight <= weight_max
     });
     candidates
 }
@@ -99,12 +108,14 @@ pub(super) async fn adopt(
     held_bytes_max: u64,
     packs: &mut Packs,
 ) -> Result<Indexed, CompactError> {
-    if matches!(group.copying, Copying::Merged(_)) && !candidates.is_empty() {
-        let indexes = indexes.clone();
-        let retained = blocking(move || with_large_share(&indexes, candidates));
+    let all = Indexed { inputs: group.inputs.clone(), indexes };
+    if let Copying::Merged { weight_max, .. } = group.copying
+        && !candidates.is_empty()
+    {
+        let all = all.clone();
+        let retained = blocking(move || worth_copying(&all, candidates, weight_max));
         candidates = retained.await.map_err(CompactError::from_blocking)?;
     }
-    let all = Indexed { inputs: group.inputs.clone(), indexes };
     if candidates.is_empty() {
         return Ok(all);
     }

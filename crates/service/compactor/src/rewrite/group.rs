@@ -6,6 +6,9 @@ use skald_catalog::{Content, Entry, MergePolicy};
 use skald_model::{CommitVector, Timestamp, imported};
 use skald_segment::{Level, SectionEntry, SectionKey};
 
+/// The merge that joins a day holds the indexes of this many windows.
+const WINDOWS_OF_A_DAY: u64 = 12;
+
 /// One section to read.
 #[derive(Clone, Debug)]
 pub(crate) struct Input {
@@ -29,8 +32,12 @@ pub(crate) enum Copying {
     Nothing,
     /// Complete flushed sections, for a fold.
     Flushed,
-    /// The inputs at these positions, if a compactor has encoded them. For a merge.
-    Merged(BTreeSet<usize>),
+    /// The inputs at the positions `large`, if a compactor has encoded them. For a merge, whose output should have
+    /// [index weights](SectionEntry::index_weight) of at most `weight_max` together.
+    Merged {
+        large: BTreeSet<usize>,
+        weight_max: u64,
+    },
     /// Sections that a compactor has encoded, for a job that only moves them to another object.
     Encoded,
 }
@@ -100,7 +107,7 @@ impl Group {
             section.key == self.key && !imported::has_imported(&section.sources) && policy.is_worth_copying([section])
         };
         let large = (0..self.inputs.len()).filter(|&position| is_large(&self.inputs[position].section)).collect();
-        Self { copying: Copying::Merged(large), ..self }
+        Self { copying: Copying::Merged { large, weight_max: policy.group_streams_max / WINDOWS_OF_A_DAY }, ..self }
     }
 
     /// Makes the output join `run`, which consists of the `existing` sections.
@@ -150,7 +157,7 @@ impl Group {
     /// The sources that all sections of the output must have, also the copied ones. The planner takes a run with different
     /// sources for the output of a fold, and would merge it again and again.
     pub(super) fn common_sources(&self) -> Option<CommitVector> {
-        matches!(self.copying, Copying::Merged(_)).then(|| self.sources())
+        matches!(self.copying, Copying::Merged { .. }).then(|| self.sources())
     }
 }
 

@@ -163,6 +163,23 @@ async fn a_small_share_of_a_window_is_encoded_again() {
 }
 
 #[tokio::test]
+async fn copies_leave_a_window_few_enough_streams_for_its_day_to_be_joined() {
+    let mut cluster = cluster();
+    cluster.flush("i", 1, &lines(0..150, "x")).await;
+    cluster.compactor().run_now().await.unwrap();
+    // A merge can hold the indexes of twelve windows with four such sections, but not with five.
+    let weight = cluster.content().await.entries().next().unwrap().section.index_weight();
+    cluster.config.merge.group_streams_max = 56 * weight;
+    for step in 1..6 {
+        cluster.flush("i", step as u64 + 1, &lines(step * 150..(step + 1) * 150, "x")).await;
+        assert!(cluster.compactor().run_now().await.unwrap().adopted_rows > 0, "step {step}");
+        let weights: Vec<u64> = cluster.content().await.entries().map(|entry| entry.section.index_weight()).collect();
+        assert!(weights.len() <= 4, "step {step}: {weights:?}");
+    }
+    assert_stored(&cluster, &shown(&lines(0..900, "x")), "copied in part").await;
+}
+
+#[tokio::test]
 async fn joining_a_day_encodes_all_its_sections() {
     let cluster = cluster();
     // The second window joins the first, and the third joins the day.
