@@ -139,12 +139,12 @@ fn only_a_query_that_has_not_begun_is_refused_and_only_while_a_querier_works() {
     assert!(!rig.is_refused(&mut tried) && !rig.is_refused(&mut returning[2]));
     assert!(rig.is_refused(&mut first) && rig.is_refused(&mut second));
     assert_eq!(rig.state.metrics.discarded.get_or_create(&user("a")).get(), 1);
-    rig.finish("a5");
-    assert!(tried.1.try_recv().unwrap().unwrap().has_begun);
 
     let sick = pb::WorkerReady { slots: 2, admission_permits: 16, is_well: Some(false), ..Default::default() };
     rig.state.ready(rig.worker, sick, rig.now);
     assert!(!rig.is_refused(&mut last) && rig.state.waits_to_begin(last.0));
+    rig.finish("a5");
+    assert!(tried.1.try_recv().unwrap().unwrap().has_begun);
 }
 
 #[test]
