@@ -11,7 +11,6 @@ use super::{
     cache::{PageCache, Part},
     fields_block::PageFields,
     offsets::SharedOffsets,
-    page_head::PageHead,
     path_tree::DerivedPathIndex,
     shapes::SectionShapes,
 };
@@ -122,12 +121,9 @@ impl PlannedShapes {
         PageDescription::decode(&(self.head[0] == IN_HEAD).then(|| self.head.slice(1..))?, self.offsets.clone())
     }
 
-    /// Returns the highest codec tag that the head shows.
+    /// Returns the codec tag of the description, unless the head has the description.
     pub(crate) fn codec(&self) -> Option<u8> {
-        match self.in_payload() {
-            Some(place) => Some(place.codec),
-            None => Some(PageHead::read(self.in_head()?.page(), 0)?.columns.offsets.codec),
-        }
+        self.in_payload().map(|place| place.codec)
     }
 
     /// Returns the memory of the decoded description.

@@ -4,7 +4,7 @@ use skald_model::SegmentFormat;
 
 use super::SectionIndex;
 use crate::{
-    columns::{SharedOffsets, description::PlannedShapes},
+    columns::{SharedOffsets, description::PlannedShapes, page_head::PageHead},
     encoding::codec::Codec,
 };
 
@@ -28,7 +28,13 @@ impl SectionIndex {
     fn codec_of_lines(&self) -> u8 {
         let of_chunks = self.pages.iter().flat_map(|page| &page.chunks).map(|chunk| chunk.codec);
         let sampled = self.pages.iter().step_by(self.pages.len().div_ceil(SAMPLED_PAGES).max(1));
-        let of_columns = sampled.filter_map(|page| PlannedShapes::new(&page.head, &SharedOffsets::default())?.codec());
+        let of_columns =
+            sampled.filter_map(|page| codec_of_head(&PlannedShapes::new(&page.head, &SharedOffsets::default())?));
         of_chunks.chain(of_columns).fold(self.block_codec, u8::max)
     }
+}
+
+/// Returns the highest codec tag that the head of a page shows.
+fn codec_of_head(shapes: &PlannedShapes) -> Option<u8> {
+    shapes.codec().or_else(|| Some(PageHead::read(shapes.in_head()?.page(), 0)?.columns.offsets.codec))
 }

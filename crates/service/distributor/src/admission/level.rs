@@ -6,6 +6,7 @@
 //! a word takes a second look at the record: see `numbered`. The text of a journal entry can overrule its priority: see `journal`.
 
 mod delimited;
+mod errors;
 mod headers;
 mod java;
 mod journal;

@@ -7,7 +7,7 @@
 //!
 //! A word may follow a terminal colour code: `ESC[31m`, or the same with the escape character encoded by an agent.
 
-use super::{Found, HEADER_BYTES_MAX, delimited, keys, normalise, record::is_real_error};
+use super::{Found, HEADER_BYTES_MAX, delimited, errors::is_real_error, keys, normalise};
 
 /// Number of offsets checked in one step.
 const LANES: usize = 32;
