@@ -116,12 +116,12 @@ fn recorded_seeds(variant: Variant) -> [u64; CAUGHT_MIN] {
         Variant::CollectSeals => [0, 1],
         Variant::DeleteBeforeCommit => [0, 1],
         Variant::CollectYoungOrphans => [0, 4],
-        Variant::StepFromOldView => [46, 68],
+        Variant::StepFromOldView => [2, 11],
         Variant::TwoRootsPerGeneration => [0, 1],
         Variant::AskReplicaSetOnly => [0, 3],
         Variant::DropLeaversWatermark => [2, 6],
-        Variant::ExpireEarly => [0, 1],
+        Variant::ExpireEarly => [0, 2],
         Variant::ShowExpired => [1, 2],
-        Variant::ShowDeleted => [29, 32],
+        Variant::ShowDeleted => [33, 83],
     }
 }
