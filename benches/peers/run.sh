@@ -19,6 +19,8 @@ probes=()
 servers=()
 # Larger results would take most of the time of a check.
 [[ " $*" != *" --check"* ]] || export CHECK=true SERIES=2000
+# In real time, Skald compacts at its default interval.
+[[ " $*" != *" --real-time"* ]] || export COMPACTION_INTERVAL=1m
 
 finish() {
   local status=$?

@@ -18,8 +18,8 @@ common:
 storage_config:
   filesystem: {directory: stored}
 compactor:
-  # Folds run only on request, so that their CPU time is never charged to a flush or a query.
-  compaction_interval: 24h
+  # In a backfill, folds run only on request, so that their CPU time is never charged to a flush or a query.
+  compaction_interval: ${COMPACTION_INTERVAL:-24h}
   retention_enabled: ${RETENTION:-true}
 query_range:
   cache_results: ${CHECK:-false}

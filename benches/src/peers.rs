@@ -3,7 +3,8 @@
 //! Each pushes the same lines to all servers ([`writing`]), runs a file of queries ([`suite`], [`querying`]), compares
 //! the answers ([`answer`]) and prints Markdown ([`report`]). The servers take turns in short steps, because the speed
 //! of shared cores drifts. `logs` takes its lines from a [`folder`], and can [`mod@derive`] its queries from them.
-//! With `--check` it measures nothing, and [`check`]s that optimisations change no answer.
+//! With `--real-time` it measures only writing. With `--check` it measures nothing, and [`check`]s that optimisations change no
+//! answer.
 
 mod address;
 mod answer;
@@ -102,6 +103,10 @@ pub(crate) struct LogsOptions {
     /// Deal the lines of each stream out to this many pods at random, as a service on Kubernetes has them.
     #[arg(long, default_value_t = 1, value_parser = value_parser!(u64).range(1..=10_000), conflicts_with = "check")]
     pods: u64,
+    /// Push the lines in real time over this many minutes, and measure only writing. By default they are a backfill.
+    #[arg(long, value_name = "MINUTES", value_parser = value_parser!(i64).range(1..=1440))]
+    #[arg(conflicts_with_all = ["check", "queries", "save_queries"])]
+    real_time: Option<i64>,
     /// A file of queries like those in `benches/peers`. By default they are derived from the lines.
     #[arg(long, value_name = "FILE")]
     queries: Option<PathBuf>,
@@ -118,7 +123,8 @@ pub(crate) async fn mix(GeneratedOptions { options, megabytes }: GeneratedOption
     let mut rounds = Vec::new();
     // Each round has a day of its own, so that no server merges it with an earlier round.
     for days_earlier in (0..options.rounds).rev() {
-        rounds.push(writing::store(&run.peers, &run.corpus, &history(now, days_earlier, megabytes)).await?);
+        let plan = history(now, days_earlier, megabytes);
+        rounds.push(writing::store(&run.peers, &plan, writing::push(&run.peers, &run.corpus, &plan)).await?);
     }
     println!("{}", report::writing(&options.names(), &rounds));
     run.query(&options, &Dropped::default()).await
@@ -155,13 +161,21 @@ pub(crate) async fn logs(logs: LogsOptions) -> Result<()> {
     let read = |path: &PathBuf| fs::read_to_string(path).with_context(|| format!("--queries {}", path.display()));
     let named_queries = logs.queries.as_ref().map(read).transpose()?;
     eprintln!("reading {}", logs.folder.display());
-    let mut folder = Folder::read(&logs.folder, logs.megabytes * 1_000_000, HISTORY_SECONDS)?;
+    let seconds = logs.real_time.map_or(HISTORY_SECONDS, |minutes| minutes * 60);
+    let mut folder = Folder::read(&logs.folder, logs.megabytes * 1_000_000, seconds)?;
     folder.pods = logs.pods;
     for note in &folder.notes {
         eprintln!("note: {note}");
     }
     if let Some(count) = logs.check.check {
         return check::run(&logs.options.servers, folder.logs, count, &logs.check).await;
+    }
+    let lines: usize = folder.logs.iter().map(|log| log.lines.len()).sum();
+    let bytes: usize = folder.logs.iter().map(Log::bytes).sum();
+    let pods = if logs.pods > 1 { format!(", each dealt out to {} pods", logs.pods) } else { String::new() };
+    println!("Logs: {lines} lines with {} MB in {} streams{pods}.", number(bytes as f64 / 1e6), folder.logs.len());
+    if logs.real_time.is_some() {
+        return in_real_time(&logs.options, &folder, seconds).await;
     }
     let queries = match named_queries {
         Some(file) => picks::resolve(&file, &folder.logs)?,
@@ -170,10 +184,6 @@ pub(crate) async fn logs(logs: LogsOptions) -> Result<()> {
     if let Some(path) = &logs.save_queries {
         fs::write(path, &queries).with_context(|| format!("--save-queries {}", path.display()))?;
     }
-    let lines: usize = folder.logs.iter().map(|log| log.lines.len()).sum();
-    let bytes: usize = folder.logs.iter().map(Log::bytes).sum();
-    let pods = if logs.pods > 1 { format!(", each dealt out to {} pods", logs.pods) } else { String::new() };
-    println!("Logs: {lines} lines with {} MB in {} streams{pods}.", number(bytes as f64 / 1e6), folder.logs.len());
     let plan = history(push::now()?, 0, folder.bodies());
     let mut run = Run::begin(&logs.options, Corpus::Folder(&folder), plan, &queries).await?;
     run.store(&logs.options).await?;
@@ -186,6 +196,30 @@ pub(crate) async fn logs(logs: LogsOptions) -> Result<()> {
         print!("\n{}", page::measure(skald, &actions, &run.range(), logs.options.repetition()).await?);
     }
     Ok(())
+}
+
+/// The servers are not calibrated: heartbeats and timers are part of the cost of writing at a steady rate.
+async fn in_real_time(options: &Options, folder: &Folder, seconds: i64) -> Result<()> {
+    let peers = connect(options).await?;
+    let plan = plan(push::now()?, seconds, seconds as u64);
+    let costs = writing::store(&peers, &plan, writing::push_in_real_time(&peers, folder, &plan)).await?;
+    let gigabytes_per_day = costs[0].line_bytes as f64 / 1e9 * DAY as f64 / seconds as f64;
+    println!("One push a second for {seconds} seconds, at {} GB a day.\n", number(gigabytes_per_day));
+    println!("{}", report::writing(&options.names(), &[costs]));
+    Dropped::count(&peers, folder, &(plan.start..plan.start + seconds)).await.map(drop)
+}
+
+/// Connects to the servers, and prints their versions.
+async fn connect(options: &Options) -> Result<Vec<Peer>> {
+    let mut peers = Vec::new();
+    let mut versions = Vec::new();
+    for address in &options.servers {
+        let peer = Peer::new(address.clone())?;
+        versions.push(format!("{} `{}`", address.name, peer.version().await?));
+        peers.push(peer);
+    }
+    println!("Servers: {}.", versions.join(", "));
+    Ok(peers)
 }
 
 /// Six hours from noon of the day before yesterday. The layout of more recent data depends on the time of the run.
@@ -224,15 +258,8 @@ impl<'a> Run<'a> {
         };
         queries.retain(|query| options.only.as_ref().is_none_or(|text| query.title.contains(text)));
         ensure!(!queries.is_empty(), "--only matches no query");
-        let mut peers = Vec::new();
-        let mut versions = Vec::new();
-        for address in &options.servers {
-            let peer = Peer::new(address.clone())?;
-            versions.push(format!("{} `{}`", address.name, peer.version().await?));
-            peers.push(peer);
-        }
+        let mut peers = connect(options).await?;
         let cores = std::thread::available_parallelism()?;
-        println!("Servers: {}.", versions.join(", "));
         println!("Bodies of about 1 MB: {}. Rounds: {}. Cores: {cores}.\n", plan.bodies, options.rounds);
         peer::calibrate(&mut peers).await?;
         Ok(Self { peers, corpus, plan, queries })
@@ -244,7 +271,8 @@ impl<'a> Run<'a> {
 
     /// Writes the data once, and prints the costs.
     async fn store(&self, options: &Options) -> Result<()> {
-        let costs = writing::store(&self.peers, &self.corpus, &self.plan).await?;
+        let pushes = writing::push(&self.peers, &self.corpus, &self.plan);
+        let costs = writing::store(&self.peers, &self.plan, pushes).await?;
         println!("{}", report::writing(&options.names(), &[costs]));
         Ok(())
     }

@@ -97,8 +97,18 @@ impl Folder {
 
     /// Returns the streams of body number `index`.
     pub(super) fn slice(&self, index: u64) -> Vec<Stream> {
+        self.streams(self.bodies[index as usize].clone())
+    }
+
+    /// Returns the streams with the lines of one second, counted from the start.
+    pub(super) fn second(&self, second: u64) -> Vec<Stream> {
+        let first_of = |second: u64| self.rows.partition_point(|row| row.micros < second * SECOND_MICROS);
+        self.streams(first_of(second)..first_of(second + 1))
+    }
+
+    fn streams(&self, rows: Range<usize>) -> Vec<Stream> {
         let mut streams: BTreeMap<(usize, u64), Vec<Entry>> = BTreeMap::new();
-        for row in &self.rows[self.bodies[index as usize].clone()] {
+        for row in &self.rows[rows] {
             let line = self.logs[row.log].lines[row.line].clone();
             let pod = Random::new(row.micros).below(self.pods);
             streams.entry((row.log, pod)).or_default().push(Entry {
@@ -243,6 +253,20 @@ mod tests {
         times.dedup();
         assert_eq!(times.len(), 40_000);
         assert!(times.iter().all(|nanos| *nanos < 2_000_000_000 && !nanos.is_multiple_of(1_000_000_000)));
+    }
+
+    #[test]
+    fn each_line_is_in_the_second_of_its_time() {
+        let log = Log { names: Names::of(Path::new("a")), lines: (0..500).map(|number| number.to_string()).collect() };
+        let folder = Folder::of(vec![log], 60);
+        let mut lines = Vec::new();
+        for second in 0..60 {
+            for entry in folder.second(second).into_iter().flat_map(|stream| stream.entries) {
+                assert_eq!(entry.nanos / 1_000_000_000, second);
+                lines.push(entry.line);
+            }
+        }
+        assert_eq!(lines, folder.logs[0].lines);
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! Measures what Skald's web UI sends, each request beside a chart of LogQL over the same lines.
+//! Measures what Skald's web UI sends, each request beside LogQL over the same lines: a chart beside the same chart, and
+//! whatever must read the lines beside a scan.
 //!
 //! The other products have no such requests, so only the first server runs them.
 
@@ -32,7 +33,7 @@ pub(super) async fn measure(
     repetition: Repetition,
 ) -> Result<String> {
     eprintln!("sending the requests of the web UI");
-    let mut table = table::head("The web UI", &["CPU-ms", "a chart of LogQL", "ratio"]);
+    let mut table = table::head("The web UI", &["CPU-ms", "the same chart in LogQL, or a scan", "ratio"]);
     for Action { title, request, logql } in actions {
         let requests = [path(request, range), chart(logql, range)];
         // This also warms the caches.

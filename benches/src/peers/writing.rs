@@ -1,6 +1,6 @@
 //! Pushes the same bodies to all servers, and measures the cost of storing them.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, time::Duration};
 
 use anyhow::{Context, Result};
 use futures::future::try_join_all;
@@ -90,12 +90,33 @@ pub(super) async fn push(peers: &[Peer], corpus: &Corpus<'_>, plan: &Plan) -> Re
     Ok(line_bytes)
 }
 
-/// Pushes, flushes and compacts, and returns the cost for each server.
-pub(super) async fn store(peers: &[Peer], corpus: &Corpus<'_>, plan: &Plan) -> Result<Vec<WriteCost>> {
+/// Pushes the lines of each second once it has passed, as agents do, and returns their bytes. The plan starts now.
+pub(super) async fn push_in_real_time(peers: &[Peer], folder: &Folder, plan: &Plan) -> Result<u64> {
+    eprintln!("pushing for {} seconds", plan.span);
+    let mut seconds = tokio::time::interval(Duration::from_secs(1));
+    seconds.tick().await;
+    let mut line_bytes = 0;
+    for second in 0..plan.span as u64 {
+        let body = push::body_of_streams(folder.second(second), plan.start)?;
+        seconds.tick().await;
+        line_bytes += body.line_bytes;
+        for (_, peer) in peer::in_turn(peers, second as usize).filter(|_| body.lines > 0) {
+            peer.pusher.push_all(vec![body.clone()], 1).await.with_context(|| peer.address.name.clone())?;
+        }
+    }
+    Ok(line_bytes)
+}
+
+/// Runs `pushes`, flushes and compacts, and returns the cost for each server.
+pub(super) async fn store(
+    peers: &[Peer],
+    plan: &Plan,
+    pushes: impl Future<Output = Result<u64>>,
+) -> Result<Vec<WriteCost>> {
     peers.iter().flat_map(|peer| &peer.address.pids).try_for_each(|&pid| server::reset_peak(pid))?;
     // A meter also runs during the turns of other servers, so that it counts background work.
     let meters: Vec<_> = peers.iter().map(Peer::meter).collect::<Result<_>>()?;
-    let line_bytes = push(peers, corpus, plan).await?;
+    let line_bytes = pushes.await?;
     // All are flushed first, so that no compaction runs beside another server's background work.
     try_join_all(peers.iter().map(Peer::flush)).await?;
     // A compaction cannot be cut into turns. Builds of one product run theirs at once, and so meet the same cores.

@@ -10,7 +10,7 @@ use super::{
 pub(in crate::peers) struct Action {
     pub(in crate::peers) title: String,
     pub(in crate::peers) request: Request,
-    /// A log query. That of a chart selects the same lines.
+    /// A log query. For a chart it selects the same lines, and for the other requests it is a scan.
     pub(in crate::peers) logql: String,
 }
 
@@ -25,10 +25,13 @@ pub(in crate::peers) enum Request {
 /// A word in no line, in a script without cases.
 const ABSENT_WORD: &str = "결제실패";
 
+/// A filter without a literal. No index or column can answer it, so it restores and searches every line.
+const SCAN: &str = r"|~ `\s{3}`";
+
 /// Returns the searches that need no fields in lines.
 pub(super) fn of_all(all: &Scope<'_>) -> Vec<Action> {
     let absent = chart(all, "a Korean word in no line", ABSENT_WORD, &format!(r#"|= "{ABSENT_WORD}""#));
-    let fields = action(all, "detected fields", Request::Fields, r#"|= "error""#);
+    let fields = action(all, "detected fields", Request::Fields, SCAN);
     [absent].into_iter().chain(common_word(all)).chain([fields]).collect()
 }
 
@@ -41,10 +44,9 @@ pub(super) fn of_kind(kind: &Scope<'_>, services: &[Scope<'_>]) -> Vec<Action> {
             Some(chart(service, &format!("`{search}`"), &search, &stages))
         }));
     }
-    let count = r#"|= "error""#;
-    actions.push(action(kind, "detected fields", Request::Fields, count));
-    actions.push(action(kind, "patterns", Request::Patterns, count));
-    actions.push(action(kind, "contrast", Request::Contrast, count));
+    actions.push(action(kind, "detected fields", Request::Fields, SCAN));
+    actions.push(action(kind, "patterns", Request::Patterns, SCAN));
+    actions.push(action(kind, "contrast", Request::Contrast, SCAN));
     actions
 }
 
