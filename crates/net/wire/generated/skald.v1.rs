@@ -3977,6 +3977,9 @@ pub struct MetricTask {
     /// Number of series to keep, chosen by largest values. With 0, exceeding the tenant's series limit is an error.
     #[prost(uint32, tag = "8")]
     pub largest: u32,
+    /// Unless this is 0, the task may stop reading once it has more series. Their values are then too low.
+    #[prost(uint32, tag = "9")]
+    pub enough_series: u32,
 }
 /// One leaf of a metric query over a range of streams. Its result is merged with others, so no series limit applies.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

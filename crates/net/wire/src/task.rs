@@ -88,6 +88,8 @@ pub struct MetricTask {
     pub divisible: bool,
     /// Number of series to keep, chosen by largest values. With 0, exceeding the tenant's series limit is an error.
     pub largest: u32,
+    /// Unless this is 0, the task may stop reading once it has more series. Their values are then too low.
+    pub enough_series: u32,
 }
 
 impl MetricTask {
@@ -95,7 +97,17 @@ impl MetricTask {
     pub fn new(query: String, start_ns: i64, end_ns: i64, step_ns: i64) -> Self {
         let start = Timestamp(start_ns);
         let end = Timestamp(end_ns);
-        Self { query, start, end, step_ns, bytes_max: None, without_metadata: false, divisible: false, largest: 0 }
+        Self {
+            query,
+            start,
+            end,
+            step_ns,
+            bytes_max: None,
+            without_metadata: false,
+            divisible: false,
+            largest: 0,
+            enough_series: 0,
+        }
     }
 }
 
@@ -313,6 +325,7 @@ mod tests {
             bytes_max: NonZeroU64::new(4),
             divisible: true,
             largest: 5,
+            enough_series: 6,
             ..MetricTask::new("q".into(), 1, 2, 3)
         };
         let message = pb::MetricTask {
@@ -324,6 +337,7 @@ mod tests {
             without_metadata: false,
             divisible: true,
             largest: 5,
+            enough_series: 6,
         };
         check(Task::Metric(metric.clone()), Message::Metric(message.clone()));
         let shard = StreamRange { from: Labels::from_pairs([("app", "a")]), to: None };

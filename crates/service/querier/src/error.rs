@@ -47,6 +47,9 @@ pub(crate) enum Failure {
     /// The task is too large for one querier. Contains its size or shards.
     #[error("too large for one task")]
     TooLarge(TooLarge),
+    /// The consumer of a scan needs no more rows. The scan ends, and returns the consumer.
+    #[error("enough rows were read")]
+    Enough,
     /// The caller has cancelled the task.
     #[error("cancelled")]
     Cancelled,
@@ -94,7 +97,7 @@ impl Failure {
             Self::Final { status, .. } => *status >= 500,
             Self::Unreadable(_) | Self::Undecodable(_) | Self::LostRows(_) => true,
             Self::IngesterLost { .. } | Self::SectionGone(_) => true,
-            Self::TooLarge(_) | Self::Cancelled => false,
+            Self::TooLarge(_) | Self::Enough | Self::Cancelled => false,
         }
     }
 

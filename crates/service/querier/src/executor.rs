@@ -182,7 +182,11 @@ impl Executor {
                     // The bad bytes may be those of a memory section.
                     section_attempts = 0;
                 }
-                Failure::Final { .. } | Failure::LostRows(_) | Failure::TooLarge(_) | Failure::Cancelled => {
+                Failure::Final { .. }
+                | Failure::LostRows(_)
+                | Failure::TooLarge(_)
+                | Failure::Enough
+                | Failure::Cancelled => {
                     return Err(failure);
                 }
             }

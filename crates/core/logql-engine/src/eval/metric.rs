@@ -155,6 +155,11 @@ impl MetricEvaluator {
         self.ranges.get(need).map_or_else(Vec::new, RangeState::rows_left)
     }
 
+    /// Returns whether range selector `need` has samples in more than `count` series so far.
+    pub fn has_more_series_than(&self, need: usize, count: usize) -> bool {
+        self.ranges.get(need).is_some_and(|range| range.has_more_series_than(count))
+    }
+
     /// Processes rows for range selector `need`.
     ///
     /// The rows must be deduplicated and match the selector's matchers. Rows of one stream must be in time order.

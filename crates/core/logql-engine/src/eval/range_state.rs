@@ -188,6 +188,10 @@ impl RangeState {
         self.program.rows_left()
     }
 
+    pub(super) fn has_more_series_than(&self, count: usize) -> bool {
+        self.store.has_more_series_than(count)
+    }
+
     /// Sets the budget. Must be called before rows are pushed.
     pub(super) fn set_budget(&mut self, budget: &Budget) {
         self.account = Account::new(budget.clone());

@@ -88,10 +88,26 @@ impl From<pb::LogTask> for LogTask {
 
 impl From<pb::MetricTask> for MetricTask {
     fn from(message: pb::MetricTask) -> Self {
-        let pb::MetricTask { query, start_ns, end_ns, step_ns, bytes_max, without_metadata, divisible, largest } =
-            message;
+        let pb::MetricTask {
+            query,
+            start_ns,
+            end_ns,
+            step_ns,
+            bytes_max,
+            without_metadata,
+            divisible,
+            largest,
+            enough_series,
+        } = message;
         let bytes_max = NonZeroU64::new(bytes_max);
-        Self { bytes_max, without_metadata, divisible, largest, ..Self::new(query, start_ns, end_ns, step_ns) }
+        Self {
+            bytes_max,
+            without_metadata,
+            divisible,
+            largest,
+            enough_series,
+            ..Self::new(query, start_ns, end_ns, step_ns)
+        }
     }
 }
 

@@ -56,9 +56,20 @@ fn pick(task: PickTask) -> pb::PickTask {
 }
 
 fn metric(task: MetricTask) -> pb::MetricTask {
-    let MetricTask { query, start, end, step_ns, bytes_max, without_metadata, divisible, largest } = task;
+    let MetricTask { query, start, end, step_ns, bytes_max, without_metadata, divisible, largest, enough_series } =
+        task;
     let bytes_max = bytes_max.map_or(0, u64::from);
-    pb::MetricTask { query, start_ns: start.0, end_ns: end.0, step_ns, bytes_max, without_metadata, divisible, largest }
+    pb::MetricTask {
+        query,
+        start_ns: start.0,
+        end_ns: end.0,
+        step_ns,
+        bytes_max,
+        without_metadata,
+        divisible,
+        largest,
+        enough_series,
+    }
 }
 
 fn leaf(task: LeafTask) -> pb::LeafTask {

@@ -41,6 +41,8 @@ struct MetricQuery {
     /// The scans that have yet to feed the evaluator.
     scans: Vec<Scan>,
     limit: SeriesLimit,
+    /// See [`MetricTask::enough_series`].
+    enough_series: Option<NonZeroUsize>,
 }
 
 /// Runs a metric task.
@@ -89,14 +91,16 @@ fn compile(attempt: &Attempt, task: LeafTask, limit: SeriesLimit) -> Result<Opti
         evaluator.ignore_metadata();
     }
     let scans = selectors::scans(attempt, evaluator.needs(), &task, &streams);
+    let enough_series = NonZeroUsize::new(task.enough_series as usize);
     // Even without scans there may be a result, as for `absent_over_time`.
-    Ok(Some(MetricQuery { evaluator, scans, limit }))
+    Ok(Some(MetricQuery { evaluator, scans, limit, enough_series }))
 }
 
 async fn read(attempt: Arc<Attempt>, mut query: MetricQuery) -> Result<MetricQuery, Failure> {
     for Scan { scope, request, selectors } in std::mem::take(&mut query.scans) {
         let snapshot = Snapshot::open(&attempt, scope, AllRows::for_range(&request.need)).await?;
-        let consumer = MetricConsumer::new(query.evaluator, selectors, request.clone(), attempt.cost.clone());
+        let consumer =
+            MetricConsumer::new(query.evaluator, selectors, request.clone(), attempt.cost.clone(), query.enough_series);
         query.evaluator = snapshot.scan(&request, consumer).await?.into_evaluator();
     }
     Ok(query)

@@ -110,12 +110,14 @@ impl<C: Consumer> Delivery<C> {
         let mut consumer = self.consumer.take().expect("a read ends at its first failure");
         let context = self.context.clone();
         let job = self.context.compute(move |_, time_slice| {
-            let result = work(&mut Outlet { context: &context, time_slice, consumer: &mut consumer })?;
-            Ok((consumer, result))
+            match work(&mut Outlet { context: &context, time_slice, consumer: &mut consumer }) {
+                result @ (Ok(_) | Err(Failure::Enough)) => Ok((consumer, result)),
+                Err(failure) => Err(failure),
+            }
         });
         let (consumer, result) = job.await?;
         self.consumer = Some(consumer);
-        Ok(result)
+        result
     }
 
     /// Delivers all rows that may have copies, merge by merge. The rows in `memory` have `content`.

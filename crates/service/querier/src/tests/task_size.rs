@@ -1,4 +1,4 @@
-//! Tasks that read too much, and come back to be divided.
+//! Tasks that read too much, and come back to be divided or stop early.
 
 use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
 
@@ -31,6 +31,39 @@ async fn large_tasks_come_back_as_shards_that_make_up_the_whole() {
     // One stream cannot be divided.
     let query = "sum(count_over_time({app=\"a\"}[4h]))".to_owned();
     assert!(matches!(world.run(Task::Metric(pb::MetricTask { query, ..task(5_000) })).await, Outcome::Metric(_)));
+}
+
+#[tokio::test]
+async fn a_task_stops_only_once_it_has_more_than_enough_series() {
+    const LINES: i64 = 600;
+    let line = |i: i64| row("a", WINDOW + i * SECOND, i as u64, &format!("id={i} {}", "text ".repeat(40)));
+    for is_folded in [true, false] {
+        let location = |i| if is_folded { vec![Location::Folded] } else { mixed_locations(i as usize) };
+        let world = World::new(&(0..LINES).map(|i| (line(i), location(i))).collect::<Vec<_>>()).await;
+        let series = async |seconds: i64, enough_series| {
+            let query = format!("sum by (id) (count_over_time({{app=`a`}} | logfmt [{seconds}s]))");
+            let end_ns = WINDOW + (LINES - 1) * SECOND;
+            let task = pb::MetricTask { query, start_ns: end_ns, end_ns, enough_series, ..Default::default() };
+            match world.run(Task::Leaf(pb::LeafTask { metric: Some(task), streams: None, kept: None })).await {
+                Outcome::Metric(outcome) => outcome.series,
+                other => panic!("not a metric outcome: {other:?}"),
+            }
+        };
+        // A short range begins within a page, whose earlier lines must not count.
+        for seconds in [3, 25, 333, LINES] {
+            let all = series(seconds, 0).await;
+            assert_eq!(all.len(), seconds as usize);
+            for enough in [1, 2, 3, 24, 25, 300, 599, 600] {
+                let some = series(seconds, enough).await;
+                assert!(some.iter().all(|series| all.contains(series)), "{seconds} {enough}");
+                assert!(some.len() == all.len() || some.len() > enough as usize, "{seconds} {enough}: {}", some.len());
+            }
+        }
+        // A merge delivers these few lines at once.
+        if is_folded {
+            assert!(series(LINES, 10).await.len() < LINES as usize / 2);
+        }
+    }
 }
 
 #[tokio::test]

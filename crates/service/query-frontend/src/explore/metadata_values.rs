@@ -5,7 +5,7 @@
 //! selectors, delete requests and retention.
 //!
 //! A name such as `trace_id` has a value for each line. So the range is read from its newest part on, by tasks of limited size,
-//! until there are enough values or the budget of tasks is spent.
+//! until there are enough values or the budget of tasks is spent. A task stops as soon as it has enough by itself.
 
 use std::{collections::BTreeSet, num::NonZeroU64};
 
@@ -25,7 +25,7 @@ use crate::{
 const VALUES_MAX: usize = Listing::RESTORED_MAX;
 
 /// The budget of one list: its tasks, including the refused ones, and their limits. A task reads about two million lines'
-/// timestamps and values, and holds about a hundred thousand values.
+/// timestamps and values. Its memory runs out only if the values are long.
 const TASKS_MAX: usize = 200;
 const TASK_BYTES_MAX: NonZeroU64 = NonZeroU64::new(32 << 20).expect("not zero");
 const TASK_MEMORY_MAX: u64 = 32 << 20;
@@ -116,16 +116,14 @@ async fn read(
     let length_ms = to.0.abs_diff(from.0).div_ceil(MILLISECOND_NS as u64).max(1);
     let (name, copy) = nameable(name);
     let stage = copy.map(|stage| stage.to_string()).unwrap_or_default();
-    let mut query = format!("sum by ({name}) (count_over_time({selector}\n{stage}[{length_ms}ms]))");
-    // The results of several tenants can be joined only if they are sums.
-    if !request.scope.is_multi_tenant() {
-        // One series more than a list may have shows the cut, and another stands for the lines without a value.
-        query = format!("topk({}, {query})", VALUES_MAX + 2);
-    }
+    let query = format!("sum by ({name}) (count_over_time({selector}\n{stage}[{length_ms}ms]))");
     let at = to.0.saturating_sub(1);
     let can_be_split = length_ms > 1;
     let bytes_max = (part.has_read_limit && can_be_split).then_some(TASK_BYTES_MAX);
-    let metric = MetricTask { bytes_max, divisible: bytes_max.is_some(), ..MetricTask::new(query, at, at, 0) };
+    // One series may stand for the lines without a value.
+    let enough_series = VALUES_MAX as u32 + 1;
+    let metric =
+        MetricTask { bytes_max, divisible: bytes_max.is_some(), enough_series, ..MetricTask::new(query, at, at, 0) };
     let size = match dispatcher.run(request, LeafTask { metric, streams: part.streams.clone(), kept: None }).await {
         Ok((Limited::Complete(outcome), _)) => {
             let values = move || {

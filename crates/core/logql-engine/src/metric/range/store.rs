@@ -32,6 +32,9 @@ pub(crate) trait RangeStore: SeriesValues {
 
     /// Like [`RangeStore::add_groups`], with the value 1 for each row. Only for counting aggregations.
     fn count_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize;
+
+    /// Returns whether more than `count` series have a sample.
+    fn has_more_series_than(&self, count: usize) -> bool;
 }
 
 #[derive(Debug)]
@@ -311,6 +314,11 @@ impl<B: Bucket> RangeStore for Store<B> {
             }
         }
         self.grow(0)
+    }
+
+    fn has_more_series_than(&self, count: usize) -> bool {
+        // A series gets its number before it is known whether its rows lie in a window.
+        self.series.len() > count && self.series.iter().filter(|buckets| !buckets.list.is_empty()).count() > count
     }
 }
 

@@ -1,6 +1,6 @@
 //! Passes the batches of a scan to the range selectors of a metric evaluator.
 
-use std::sync::Arc;
+use std::{num::NonZeroUsize, sync::Arc};
 
 use skald_logql::demoted;
 use skald_logql_engine::{MetricEvaluator, RangeNeed, RowCounts};
@@ -21,17 +21,20 @@ pub(super) struct MetricConsumer {
     selectors: Vec<usize>,
     request: Arc<ScanRequest>,
     cost: Arc<TaskCost>,
+    /// The scan ends once there are more series.
+    enough_series: Option<NonZeroUsize>,
 }
 
 impl Consumer for MetricConsumer {
     fn consume(&mut self, batch: Batch<'_>, time_slice: &TimeSlice) -> Result<(), Failure> {
         match batch {
-            Batch::Counts { rows, counts } => self.push_counts(rows, counts),
-            Batch::Groups { first, groups } => self.push_groups(first, groups),
+            Batch::Counts { rows, counts } => return self.push_counts(rows, counts),
+            Batch::Groups { first, groups } => self.push_groups(first, groups)?,
             // A query that needs lines gets stubs only if it needs just their lengths.
-            Batch::Stubs(stubs) if self.request.need.needs_lines => self.push_rows(stubs.blank_lines(), time_slice),
-            Batch::Stubs(rows) | Batch::Rows(rows) => self.push_rows(rows, time_slice),
+            Batch::Stubs(stubs) if self.request.need.needs_lines => self.push_rows(stubs.blank_lines(), time_slice)?,
+            Batch::Stubs(rows) | Batch::Rows(rows) => self.push_rows(rows, time_slice)?,
         }
+        if self.has_enough() { Err(Failure::Enough) } else { Ok(()) }
     }
 }
 
@@ -41,8 +44,14 @@ impl MetricConsumer {
         selectors: Vec<usize>,
         request: Arc<ScanRequest>,
         cost: Arc<TaskCost>,
+        enough_series: Option<NonZeroUsize>,
     ) -> Self {
-        Self { evaluator, selectors, request, cost }
+        Self { evaluator, selectors, request, cost, enough_series }
+    }
+
+    fn has_enough(&self) -> bool {
+        let Some(enough) = self.enough_series else { return false };
+        self.selectors.iter().all(|&selector| self.evaluator.has_more_series_than(selector, enough.get()))
     }
 
     pub(super) fn into_evaluator(self) -> MetricEvaluator {

@@ -45,7 +45,8 @@ const CHUNKS_AT_ONCE: usize = 40_000;
 const JOBS_AHEAD: usize = 3;
 
 impl Snapshot<AllRows> {
-    /// Passes all rows to `consumer`: as counts, columns or stubs where `request` allows it.
+    /// Passes all rows to `consumer`: as counts, columns or stubs where `request` allows it. After any batch but one of
+    /// counts, the consumer may end the scan with [`Failure::Enough`].
     ///
     /// # Errors
     /// [`Failure::TooLarge`] if they exceed the read limit and the task can be divided.
@@ -80,8 +81,14 @@ impl Snapshot<AllRows> {
             }
             plan.record(&context.attempt.cost);
             count_in_indexes(plan.clone(), &mut delivery).await?;
-            read_unique(context, request, &plan.unique(), &mut delivery).await?;
-            delivery.merge_copies(&plan, recent, self.query.content()).await?;
+            let rows = async {
+                read_unique(context, request, &plan.unique(), &mut delivery).await?;
+                delivery.merge_copies(&plan, recent, self.query.content()).await
+            };
+            match rows.await {
+                Err(Failure::Enough) => break,
+                result => result?,
+            }
         }
         Ok(delivery.finish())
     }
