@@ -104,8 +104,10 @@ pub(crate) struct LogsOptions {
     #[arg(long, default_value_t = 1, value_parser = value_parser!(u64).range(1..=10_000), conflicts_with = "check")]
     pods: u64,
     /// Push the lines in real time over this many minutes, and measure only writing. By default they are a backfill.
+    ///
+    /// Take at least 20 minutes: Skald flushes every five, so a short run leaves out most of its compactions.
     #[arg(long, value_name = "MINUTES", value_parser = value_parser!(i64).range(1..=1440))]
-    #[arg(conflicts_with_all = ["check", "queries", "save_queries"])]
+    #[arg(conflicts_with_all = ["check", "queries", "save_queries", "rounds", "sample_ms", "only", "each_query"])]
     real_time: Option<i64>,
     /// A file of queries like those in `benches/peers`. By default they are derived from the lines.
     #[arg(long, value_name = "FILE")]

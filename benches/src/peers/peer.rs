@@ -12,6 +12,7 @@ use reqwest::{Client, Method};
 use serde_json::Value;
 
 use super::{
+    DAY,
     address::{Address, Product},
     meter::Meter,
     suite::{Form, Text},
@@ -25,7 +26,6 @@ const REST_CORES_MAX: f64 = 0.04;
 const REST_WINDOW: Duration = Duration::from_secs(1);
 /// Number of windows whose median is the CPU use at rest.
 const CALIBRATION_WINDOWS: usize = 3;
-const DAY_SECONDS: usize = 86_400;
 const VOLUME_SERIES_MAX: u32 = 1000;
 
 /// VictoriaLogs splits JSON lines into fields, and is told to take the first of these as the message.
@@ -91,8 +91,8 @@ impl Peer {
             // Loki does not merge chunks.
             Product::Loki => {}
             Product::VictoriaLogs => {
-                for second in seconds.step_by(DAY_SECONDS) {
-                    let day = jiff::Timestamp::from_second(second)?.strftime("%Y%m%d");
+                for day in seconds.start / DAY..=(seconds.end - 1) / DAY {
+                    let day = jiff::Timestamp::from_second(day * DAY)?.strftime("%Y%m%d");
                     self.call(Method::POST, &format!("/internal/force_merge?partition_prefix={day}")).await?;
                     self.await_zero("vl_active_force_merges").await?;
                 }

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, time::Duration};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
 use skald_bench_corpus::{Pods, Sources};
 
@@ -19,6 +19,9 @@ use crate::{
 
 /// Number of bodies that one server takes before the next has its turn.
 const BODIES_PER_TURN: usize = 8;
+
+/// Pushes that are later than this are no longer in real time.
+const LAG_MAX: Duration = Duration::from_secs(30);
 
 pub(super) enum Corpus<'a> {
     Mixed,
@@ -98,7 +101,8 @@ pub(super) async fn push_in_real_time(peers: &[Peer], folder: &Folder, plan: &Pl
     let mut line_bytes = 0;
     for second in 0..plan.span as u64 {
         let body = push::body_of_streams(folder.second(second), plan.start)?;
-        seconds.tick().await;
+        let lag = seconds.tick().await.elapsed();
+        ensure!(lag < LAG_MAX, "the servers cannot keep up with this rate: raise --real-time, or lower --megabytes");
         line_bytes += body.line_bytes;
         for (_, peer) in peer::in_turn(peers, second as usize).filter(|_| body.lines > 0) {
             peer.pusher.push_all(vec![body.clone()], 1).await.with_context(|| peer.address.name.clone())?;
