@@ -25,7 +25,7 @@ use crate::{
 const VALUES_MAX: usize = Listing::RESTORED_MAX;
 
 /// The budget of one list: its tasks, including the refused ones, and their limits. A task reads about two million lines'
-/// timestamps and values. Its memory runs out only if the values are long.
+/// timestamps and values. Its memory holds about a hundred thousand values, because it can stop only between pages.
 const TASKS_MAX: usize = 200;
 const TASK_BYTES_MAX: NonZeroU64 = NonZeroU64::new(32 << 20).expect("not zero");
 const TASK_MEMORY_MAX: u64 = 32 << 20;
