@@ -71,8 +71,6 @@ enum Command {
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    // Fails only if a provider is already installed, which is fine.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let outcome = match Arguments::parse().command {
         Command::Cold(options) => cold::run(options).await,
         Command::Compare(options) => compare::run(options).await,

@@ -13,7 +13,7 @@
 #     --build-arg SOURCE_DATE_EPOCH=$(git log -1 --format=%ct) .
 
 # Pin both as name@sha256:… to keep the build reproducible over time.
-ARG BUILDER=docker.io/library/rust:1.95-bookworm
+ARG BUILDER=docker.io/library/rust:1.100-bookworm
 ARG RUNTIME=gcr.io/distroless/cc-debian13:nonroot
 
 FROM ${BUILDER} AS build

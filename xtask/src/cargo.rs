@@ -28,8 +28,8 @@ const HUGE_PAGE_MODES: &str = "/sys/kernel/mm/transparent_hugepage/enabled";
 pub(crate) fn cargo(arguments: &[&str]) -> Command {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(arguments).current_dir(workspace());
-    // `cargo run` sets these for xtask. The build script of `ring` watches them, so passing them on would compile it
-    // and everything above it again after a build from a shell.
+    // `cargo run` sets these for xtask. Build scripts watch them, so passing them on would compile their crates
+    // and everything above those again after a build from a shell.
     for (name, _) in env::vars_os() {
         if name.to_str().is_some_and(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
             command.env_remove(name);

@@ -1,23 +1,21 @@
 //! Installs the tests' object stores below the target directory: MinIO from conda-forge, Azurite from npm and
 //! `gcp-storage-emulator` from PyPI.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, path::Path};
 
 use anyhow::{Context, Result};
 
 use crate::{
-    conda,
-    system::{self, ensure_program, succeed},
-    tools::{ensure_python_packages, is_current, target},
+    conda, system,
+    tools::{ensure_python_packages, is_current, npm, target},
 };
 
 const MINIO: &str = "minio-server=2025.01.20.14.49.07";
 
-/// The last release that runs on the Node of Debian 12 and 13.
-const AZURITE: &str = "azurite@3.35.0";
+const AZURITE: &str = "azurite@3.38.0";
 
 /// Azurite's dependencies are resolved as of this date, so that every machine gets the same versions.
-const NPM_DAY: &str = "2026-12-01";
+const NPM_DAY: &str = "2027-01-08";
 
 /// Pinned packages of the Google emulator.
 const PYTHON_PACKAGES: &str = "tests/testkit/emulators.txt";
@@ -44,12 +42,7 @@ fn azurite(folder: &Path) -> Result<()> {
     if is_current(&stamp, AZURITE, "azurite") {
         return Ok(());
     }
-    ensure_program("node", "nodejs")?;
-    ensure_program("npm", "npm")?;
     fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
-    let mut command = Command::new("npm");
-    command.args(["install", "--no-audit", "--no-fund", "--ignore-scripts", "--omit=dev", "--loglevel=error"]);
-    command.args(["--before", NPM_DAY, "--prefix"]).arg(folder).arg(AZURITE);
-    succeed(&mut command).context("npm could not install it; is its registry reachable?")?;
+    npm(&["install", "--omit=dev", "--before", NPM_DAY, "--prefix=.", AZURITE], folder)?;
     fs::write(&stamp, AZURITE).with_context(|| stamp.display().to_string())
 }

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 
 /// The programs that tests run or that build librdkafka, each with its Debian package. The driver's package depends on
 /// the browser.
-pub(crate) const PROGRAMS: [(&str, &str); 21] = [
+pub(crate) const PROGRAMS: [(&str, &str); 19] = [
     ("kill", "procps"),
     ("redis-server", "redis-server"),
     ("memcached", "memcached"),
@@ -28,8 +28,6 @@ pub(crate) const PROGRAMS: [(&str, &str); 21] = [
     ("openssl", "openssl"),
     ("curl", "curl"),
     ("chromedriver", "chromium-driver"),
-    ("node", "nodejs"),
-    ("npm", "npm"),
     ("shellcheck", "shellcheck"),
     ("dpkg-deb", "dpkg"),
     ("rpmbuild", "rpm"),
@@ -83,14 +81,10 @@ pub(crate) fn missing<'a>(programs: &[(&str, &'a str)]) -> Vec<&'a str> {
 
 /// Returns all packages that a test run needs and that are not installed.
 pub(crate) fn missing_for_tests() -> Vec<&'static str> {
-    // Debian ships the module that virtual environments need in a separate package.
-    let probe = Command::new("python3").args(["-c", "import ensurepip"]).output();
-    let lacks_venv = !probe.is_ok_and(|probe| probe.status.success());
     // librdkafka links OpenSSL.
     let probe = Command::new("pkg-config").args(["--exists", "openssl"]).output();
     let lacks_openssl = !probe.is_ok_and(|probe| probe.status.success());
-    let libraries = [lacks_venv.then_some("python3-venv"), lacks_openssl.then_some("libssl-dev")];
-    missing(&PROGRAMS).into_iter().chain(libraries.into_iter().flatten()).collect()
+    missing(&PROGRAMS).into_iter().chain(lacks_openssl.then_some("libssl-dev")).collect()
 }
 
 /// Finds a program, or installs the package that has it.

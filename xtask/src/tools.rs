@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context, Result};
 
-use crate::system::{ensure_program, succeed};
+use crate::system::succeed;
 
 /// The packages that [`ensure_deploy_tools`] installs, pinned by version and hash.
 const REQUIREMENTS: &str = "tests/deploy/requirements.txt";
@@ -49,13 +49,9 @@ pub(crate) fn is_current(stamp: &Path, required: &str, name: &str) -> bool {
 
 /// Creates a fresh Python virtual environment in `folder`.
 fn virtual_environment(folder: &Path) -> Result<()> {
-    let environment = ["-m", "venv", "--clear"];
-    if python(&environment, folder).is_err() {
-        // Debian ships `venv` in a separate package.
-        crate::system::install(&["python3-venv"])?;
-        python(&environment, folder)?;
-    }
-    Ok(())
+    let mut command = Command::new("python3");
+    command.args(["-m", "venv", "--clear"]).arg(folder);
+    succeed(&mut command).context("python3 could not make a virtual environment; the tests need Python 3.15")
 }
 
 /// Runs `pip install` in the environment in `folder`. Paths are relative to the workspace root.
@@ -74,16 +70,21 @@ pub(crate) fn ensure_npm_packages(source: &Path, folder: &Path, name: &str) -> R
     if is_current(&stamp, &required, name) {
         return Ok(());
     }
-    ensure_program("npm", "npm")?;
     fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
     for file in ["package.json", "package-lock.json"] {
         fs::copy(source.join(file), folder.join(file)).context(file)?;
     }
-    let mut npm = Command::new("npm");
-    // None of the packages needs a script to be installed.
-    npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"]).current_dir(folder);
-    succeed(&mut npm).context("npm could not install them; is its registry reachable?")?;
+    npm(&["ci"], folder)?;
     fs::write(&stamp, required).with_context(|| stamp.display().to_string())
+}
+
+/// Runs a command of npm that installs packages into `folder`.
+pub(crate) fn npm(arguments: &[&str], folder: &Path) -> Result<()> {
+    let mut npm = Command::new("npm");
+    npm.args(arguments).current_dir(folder);
+    // None of the packages needs a script to be installed.
+    npm.args(["--ignore-scripts", "--engine-strict", "--no-audit", "--no-fund", "--loglevel=error"]);
+    succeed(&mut npm).context("npm could not install the packages; it needs Node.js 26 and its registry")
 }
 
 /// Installs exactly the packages in the file `requirements` into a virtual environment in `folder`, unless they are
@@ -97,10 +98,4 @@ pub(crate) fn ensure_python_packages(root: &Path, requirements: &str, folder: &P
     virtual_environment(folder)?;
     pip(root, folder, &["--no-deps", "-r", requirements])?;
     fs::write(&stamp, required).with_context(|| stamp.display().to_string())
-}
-
-fn python(arguments: &[&str], folder: &Path) -> Result<()> {
-    let mut command = Command::new("python3");
-    command.args(arguments).arg(folder);
-    succeed(&mut command).context("python3 could not make a virtual environment")
 }

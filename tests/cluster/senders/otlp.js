@@ -1,7 +1,7 @@
 // Sends records with the OpenTelemetry SDK over gRPC. See ../tests/senders.rs for the input and the output.
 
 const { createInterface } = require('node:readline');
-const { SeverityNumber } = require('@opentelemetry/api-logs');
+const { SeverityNumber } = require('@opentelemetry/api');
 const { OTLPLogExporter } = require('@opentelemetry/exporter-logs-otlp-grpc');
 const { resourceFromAttributes } = require('@opentelemetry/resources');
 const { BatchLogRecordProcessor, LoggerProvider } = require('@opentelemetry/sdk-logs');

@@ -65,7 +65,7 @@ fn functions(elf: &[u8]) -> Vec<&str> {
     let (_, names, offset, len) = symbols.expect("a program that is not stripped");
     let (_, _, names, names_len) = section(names);
     let names = &elf[names..names + names_len];
-    let symbols = elf[offset..offset + len].chunks_exact(24);
+    let symbols = elf[offset..offset + len].as_chunks::<24>().0.iter().map(<[u8; 24]>::as_slice);
     let defined = symbols.filter(|symbol| symbol[4] & 0xf == FUNCTION && number(symbol, 6, 2) != 0);
     let name = |symbol: &[u8]| {
         let rest = &names[number(symbol, 0, 4)..];

@@ -55,19 +55,13 @@ impl Access {
         for cert in CertificateDer::pem_file_iter(self.ca_file.as_ref().context("no CA file")?)? {
             roots.add(cert?)?;
         }
-        Ok(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth())
+        let builder = ClientConfig::builder_with_provider(rustls::crypto::aws_lc_rs::default_provider().into());
+        Ok(builder.with_safe_default_protocol_versions()?.with_root_certificates(roots).with_no_client_auth())
     }
 }
 
 /// Returns a builder for an HTTP client that trusts no CA. No test server has a certificate from one of the system's, and
 /// reqwest would read all of those for each client.
 pub fn http_client() -> reqwest::ClientBuilder {
-    prepare_tls();
     reqwest::Client::builder().tls_certs_only([])
-}
-
-/// Installs the crypto provider, which every HTTP client needs.
-pub(crate) fn prepare_tls() {
-    // Fails only if a provider is already installed, which is fine.
-    let _ = rustls::crypto::ring::default_provider().install_default();
 }

@@ -41,7 +41,6 @@ pub use topology::Topology;
 use self::{network::Network, ports::Ports};
 use crate::{
     Access,
-    access::prepare_tls,
     client::Client,
     s3::{S3Handle, S3Server},
 };
@@ -75,7 +74,6 @@ impl Cluster {
 
     /// Like [`Cluster::start`], with the given binaries.
     pub async fn start_with(topology: Topology, binaries: Binaries) -> Result<Self> {
-        prepare_tls();
         let mut network = Network::reserve();
         let ports = Ports::find(network.take())?;
         let folder = tempfile::Builder::new().prefix("skald-cluster-").tempdir().context("a temporary folder")?;

@@ -14,10 +14,7 @@ use object_store::{
     client::HttpRequestBody,
 };
 
-use crate::{
-    access::prepare_tls,
-    cluster::{installed, own_address},
-};
+use crate::cluster::{installed, own_address};
 
 /// Timeout for startup, allowing for a concurrent build.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -68,7 +65,6 @@ impl Emulator {
     }
 
     async fn start(mut command: Command, address: SocketAddr) -> Result<Self> {
-        prepare_tls();
         let folder = tempfile::Builder::new().prefix("skald-emulator-").tempdir().context("a folder")?;
         command.current_dir(&folder).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let child = command.spawn().with_context(|| format!("{command:?} cannot be started"))?;

@@ -4,7 +4,7 @@ use std::{path::Path, process::Command};
 
 use anyhow::Result;
 
-use super::suites::{LIBRDKAFKA, PYPI, lacking};
+use super::suites::{LIBRDKAFKA, lacking};
 use crate::{
     cargo::{TESTED, cargo},
     doc_tests,
@@ -26,7 +26,7 @@ pub(super) fn run(phases: &mut Phases, root: &Path, missing: &[&str]) {
     check("lint", LIBRDKAFKA, &lint);
     check("default build", &[], &check_default_build);
     check("documentation", LIBRDKAFKA, &|| check_documentation(root));
-    check("Python", PYPI, &|| check_python(root));
+    check("Python", &[], &|| check_python(root));
 }
 
 /// Lints all Rust, including benchmarks, examples and fuzz targets.

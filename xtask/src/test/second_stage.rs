@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Result, anyhow, ensure};
 
-use super::suites::{LIBRDKAFKA, NPM, PYPI, SUITES, Suite, lacking};
+use super::suites::{LIBRDKAFKA, SUITES, Suite, lacking};
 use crate::{
     cargo::{BINARIES, TESTED, binaries, cargo},
     emulators, nextest, page_tools,
@@ -92,10 +92,10 @@ fn install_tools(root: &Path, missing: &[&str]) -> Result<()> {
         }
     };
     install(&[], nextest::ensure);
-    install(&[PYPI], tools::ensure_deploy_tools);
-    install(&[NPM, &["chromium-driver"]], page_tools::ensure);
-    install(&[PYPI, NPM], emulators::ensure);
-    install(&[PYPI, NPM], senders::ensure);
+    install(&[], tools::ensure_deploy_tools);
+    install(&[&["chromium-driver"]], page_tools::ensure);
+    install(&[], emulators::ensure);
+    install(&[], senders::ensure);
     ensure!(errors.is_empty(), "{}", errors.join("\n"));
     Ok(())
 }

@@ -7,12 +7,6 @@ pub(super) const UNTESTED: [&str; 3] = ["skald-fuzz", "skald-roles", "skald-serv
 /// The Debian packages that compile librdkafka.
 pub(super) const LIBRDKAFKA: &[&str] = &["make", "g++", "pkg-config", "libssl-dev"];
 
-/// The Debian packages that install tools from PyPI.
-pub(super) const PYPI: &[&str] = &["python3-venv"];
-
-/// The Debian packages that install tools from npm.
-pub(super) const NPM: &[&str] = &["nodejs", "npm"];
-
 /// What tests need to start servers: Redis, certificates and `kill`.
 const SERVERS: &[&str] = &["redis-server", "openssl", "procps"];
 
@@ -34,8 +28,6 @@ pub(super) const SUITES: &[Suite] = &[
         needs: &[
             LIBRDKAFKA,
             SERVERS,
-            PYPI,
-            NPM,
             &["memcached", "etcd-server", "rsyslog", "bsdutils", "kcat"],
             &["prometheus", "prometheus-alertmanager"],
         ],
@@ -44,13 +36,13 @@ pub(super) const SUITES: &[Suite] = &[
         name: "tests of chart and manual",
         package: "skald-deploy-tests",
         tests: None,
-        needs: &[LIBRDKAFKA, SERVERS, PYPI, &["nginx", "prometheus", "curl", "bsdutils", "shellcheck", "dpkg", "rpm"]],
+        needs: &[LIBRDKAFKA, SERVERS, &["nginx", "prometheus", "curl", "bsdutils", "shellcheck", "dpkg", "rpm"]],
     },
     Suite {
         name: "tests in a browser",
         package: "skald-page-tests",
         tests: None,
-        needs: &[SERVERS, NPM, &["chromium-driver", "curl", "nginx", "prometheus-alertmanager"]],
+        needs: &[SERVERS, &["chromium-driver", "curl", "nginx", "prometheus-alertmanager"]],
     },
     Suite { name: "tests of Kafka", package: "skald-kafka", tests: None, needs: &[LIBRDKAFKA, &["openssl"]] },
     Suite {
@@ -67,7 +59,7 @@ pub(super) const SUITES: &[Suite] = &[
             "memcached::",
             "etcd",
         ]),
-        needs: &[SERVERS, PYPI, NPM, &["memcached", "etcd-server", "nginx"]],
+        needs: &[SERVERS, &["memcached", "etcd-server", "nginx"]],
     },
     Suite { name: "tests of Redis", package: "skald-cache", tests: Some(&["redis::tests::"]), needs: &[SERVERS] },
     Suite { name: "tests of certificates", package: "skald-tls", tests: None, needs: &[&["openssl"]] },
@@ -137,7 +129,7 @@ mod tests {
     #[test]
     fn the_suites_need_exactly_what_is_installed() {
         let needed: BTreeSet<_> = SUITES.iter().flat_map(|suite| suite.needs.concat()).collect();
-        let installed = PROGRAMS.iter().map(|(_, package)| *package).chain(["python3-venv", "libssl-dev"]);
+        let installed = PROGRAMS.iter().map(|(_, package)| *package).chain(["libssl-dev"]);
         assert_eq!(needed, installed.collect());
     }
 

@@ -61,7 +61,7 @@ pub(crate) fn each_of_zip(input: impl Read + Seek, visit: Visit<'_>) -> Result<b
 
 fn unzip<'a>(zip: &'a mut ZipArchive<impl Read + Seek>, index: usize) -> Result<Box<dyn Read + 'a>> {
     let entry = zip.by_index_raw(index)?;
-    let (method, sum) = (Some(entry.compression()).filter(|_| !entry.encrypted()), entry.crc32());
+    let (method, sum) = ((!entry.encrypted()).then_some(entry.compression()), entry.crc32());
     drop(entry);
     // Windows uses Deflate64 for files above 2 GB.
     let input: Box<dyn Read + 'a> = if method == Some(CompressionMethod::DEFLATE64) {

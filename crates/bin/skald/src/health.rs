@@ -44,7 +44,6 @@ mod tests {
 
     #[tokio::test]
     async fn only_200_is_healthy() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let router =

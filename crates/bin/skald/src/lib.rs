@@ -73,8 +73,6 @@ impl RoleSpec {
 pub fn run(specs: &[RoleSpec]) -> ExitCode {
     memory::share_arenas();
     memory::reuse_buffers();
-    // This fails only if a provider is already installed, which is fine.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let program = match specs {
         [only] => Program::Role(only.role),
         _ => {

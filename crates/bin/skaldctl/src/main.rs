@@ -53,8 +53,6 @@ use std::process::ExitCode;
 use crate::cli::Cli;
 
 fn main() -> ExitCode {
-    // This fails only if a provider is already installed, which is fine.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let is_logcli = logcli::is_own_name();
     let outcome = match is_logcli {
         true => logcli::parse(std::env::args_os()).and_then(|cli| cli.map_or(Ok(()), run)),

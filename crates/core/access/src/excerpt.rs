@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use ring::digest::{Context, SHA256};
+use aws_lc_rs::digest::{Context, SHA256};
 
 /// A text that is kept whole up to a limit. A longer one is cut, and displayed with its length and SHA-256.
 pub struct Excerpt {

@@ -4,8 +4,8 @@
 use std::{fmt, str::FromStr};
 
 use argon2::{Algorithm, Argon2, Params, PasswordHasher, PasswordVerifier, password_hash::phc};
+use aws_lc_rs::{digest, hmac};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use ring::{digest, hmac};
 
 /// The longest password.
 pub const PASSWORD_BYTES_MAX: usize = 1024;

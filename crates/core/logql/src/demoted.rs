@@ -92,7 +92,7 @@ pub fn restore(
     rows: impl IntoIterator<Item = u32>,
 ) -> Vec<(Labels, Vec<u32>)> {
     let demoted: Vec<Values<'_>> = names(stream).map(|name| Values::new(metadata, name)).collect();
-    let mut numbers: HashMap<SmallVec<[&[u8]; 4]>, usize, rapidhash::fast::RandomState> = HashMap::default();
+    let mut numbers: HashMap<SmallVec<&[u8], 4>, usize, rapidhash::fast::RandomState> = HashMap::default();
     let mut restored: Vec<(Labels, Vec<u32>)> = Vec::new();
     for row in rows {
         let values = demoted.iter().map(|values| values.get(row as usize)).collect();

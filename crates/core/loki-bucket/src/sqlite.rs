@@ -100,8 +100,8 @@ impl<F: Read + Seek> Database<F> {
             }
             let pointers = header[if is_leaf { 8 } else { 12 }..].get(..2 * count).ok_or(MALFORMED)?;
             let mut unread = page.len();
-            for pointer in pointers.chunks_exact(2) {
-                let offset = usize::from(u16::from_be_bytes([pointer[0], pointer[1]]));
+            for &pointer in pointers.as_chunks().0 {
+                let offset = usize::from(u16::from_be_bytes(pointer));
                 let mut cell = Reader::new(page.get(offset..).ok_or(MALFORMED)?);
                 if is_leaf {
                     visit(&decode_row(&self.payload(&mut cell)?).ok_or(FormatError::Malformed("SQLite row"))?)?;

@@ -57,7 +57,7 @@ pub struct StreamBatch {
 pub(crate) struct Columns<'a> {
     deltas: &'a [u8],
     pub(crate) line_lens: &'a [u8],
-    pub(crate) metadata: SmallVec<[EncodedKey<'a>; 4]>,
+    pub(crate) metadata: SmallVec<EncodedKey<'a>, 4>,
     pub(crate) lines: &'a [u8],
 }
 
@@ -196,7 +196,7 @@ impl<'a> Columns<'a> {
             ascending &= at > before;
             (min, max) = (min.min(at), max.max(at));
         }
-        let mut names: SmallVec<[&str; 4]> = self.metadata.iter().map(|m| m.0).collect();
+        let mut names: SmallVec<&str, 4> = self.metadata.iter().map(|m| m.0).collect();
         names.sort_unstable();
         let distinct = names.windows(2).all(|w| w[0] != w[1]);
         let lens = std::iter::once((self.line_lens, self.lines)).chain(self.metadata.iter().map(|m| (m.1, m.2)));

@@ -43,7 +43,7 @@ struct Inner {
     ends: Ends,
 }
 
-type Ends = SmallVec<[(u32, u32); ENDS_INLINE]>;
+type Ends = SmallVec<(u32, u32), ENDS_INLINE>;
 
 /// Number of pairs whose offsets are stored inline. Kubernetes agents send four to eight, and `service_name` is added.
 const ENDS_INLINE: usize = 8;
@@ -176,7 +176,7 @@ impl Labels {
 
     /// Decodes the output of [`Labels::encode`]. `None` if it is truncated or not UTF-8.
     pub fn decode(reader: &mut Reader<'_>) -> Option<Self> {
-        let mut pairs: SmallVec<[(&[u8], &[u8]); 16]> = SmallVec::new();
+        let mut pairs: SmallVec<(&[u8], &[u8]), 16> = SmallVec::new();
         for _ in 0..reader.count()? {
             pairs.push((reader.bytes()?, reader.bytes()?));
         }
@@ -317,8 +317,8 @@ fn hash_of(text: &str, ends: &[(u32, u32)]) -> u64 {
     };
     let (start, rest) = bytes.split_at_mut(text.len());
     start.copy_from_slice(text.as_bytes());
-    for (bytes, &(name_end, value_end)) in rest.chunks_exact_mut(size_of::<u64>()).zip(ends) {
-        bytes.copy_from_slice(&(u64::from(name_end) | (u64::from(value_end) << 32)).to_le_bytes());
+    for (bytes, &(name_end, value_end)) in rest.as_chunks_mut().0.iter_mut().zip(ends) {
+        *bytes = (u64::from(name_end) | (u64::from(value_end) << 32)).to_le_bytes();
     }
     xxh3_64(bytes)
 }

@@ -21,8 +21,8 @@ pub fn tenant_key(tenant: &str) -> u64 {
 
 /// Returns the ring token of `tenant`'s stream whose labels have this [hash](skald_model::Labels::hash64).
 pub fn stream_token(tenant: &str, labels_hash: u64) -> u32 {
-    let mut bytes: SmallVec<[u8; 64]> = SmallVec::from_slice(tenant.as_bytes());
-    bytes.extend_from_slice(&labels_hash.to_le_bytes());
+    let mut bytes: SmallVec<u8, 64> = SmallVec::from(tenant.as_bytes());
+    bytes.extend(labels_hash.to_le_bytes());
     (xxh3_64(&bytes) >> 32) as u32
 }
 

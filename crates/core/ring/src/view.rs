@@ -162,7 +162,7 @@ impl RingView {
 
     /// Returns the `count` best-placed healthy ACTIVE members for a key: the owners of a shard, tenant or job. Unlike
     /// for writes, members that are down are skipped.
-    pub fn owners(&self, token: u32, count: usize) -> SmallVec<[Arc<Instance>; 5]> {
+    pub fn owners(&self, token: u32, count: usize) -> SmallVec<Arc<Instance>, 5> {
         let key = spread(token);
         let mut best = Best::new(count);
         for member in self.members.iter().filter(|m| m.takes_writes()) {
@@ -218,7 +218,7 @@ fn mark_losses(members: &mut [Member], forgotten: &mut [Member], timeout_ms: u64
 }
 
 /// The highest scores so far, best first, at most `limit`, and one per zone if wanted.
-pub(crate) struct Best<'a>(SmallVec<[(u64, &'a Member); 6]>, usize);
+pub(crate) struct Best<'a>(SmallVec<(u64, &'a Member), 6>, usize);
 
 impl<'a> Best<'a> {
     pub(crate) fn new(limit: usize) -> Self {

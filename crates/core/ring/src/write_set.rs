@@ -20,7 +20,7 @@ use crate::{
     view::Best,
 };
 
-type Members<'a> = SmallVec<[&'a Member; 5]>;
+type Members<'a> = SmallVec<&'a Member, 5>;
 
 /// Error from selecting replicas.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -48,7 +48,7 @@ fn unhealthy_text(unhealthy: &[String]) -> String {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaSet {
     /// The members that can take it, best-placed first; at least [`ReplicaSet::quorum`] of them.
-    pub targets: SmallVec<[Arc<Instance>; 5]>,
+    pub targets: SmallVec<Arc<Instance>, 5>,
     /// Number of targets that must acknowledge.
     pub quorum: usize,
 }
@@ -80,7 +80,7 @@ impl RingView {
             return Err(RingError::Empty);
         }
         self.replace_missing(&mut set, key, |member| member.takes_writes() && !fails(&member.instance));
-        let targets: SmallVec<[Arc<Instance>; 5]> =
+        let targets: SmallVec<Arc<Instance>, 5> =
             set.iter().filter(|m| m.takes_writes()).map(|m| m.instance.clone()).collect();
         let quorum = self.config.quorum();
         if targets.len() < quorum {

@@ -304,7 +304,7 @@ fn number_len(text: &str) -> (usize, bool) {
     if bytes.get(at) == Some(&b'.') {
         at = run(at + 1);
     }
-    let exponent = if hex { [b'p', b'P'] } else { [b'e', b'E'] };
+    let exponent = if hex { *b"pP" } else { *b"eE" };
     if bytes.get(at).is_some_and(|b| exponent.contains(b)) {
         at += 1;
         at += usize::from(matches!(bytes.get(at), Some(b'+' | b'-')));

@@ -63,7 +63,7 @@ impl ClientTls {
         let current = self.current();
         let mut config = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(&self.min_version.allowed())
-            .expect("ring has cipher suites for both versions")
+            .expect("AWS-LC has cipher suites for both versions")
             .dangerous()
             .with_custom_certificate_verifier(current.clone())
             .with_client_cert_resolver(current);

@@ -8,7 +8,7 @@
 //! - [`Refusal`]: the reason why a client does not trust a server.
 //!
 //! Sessions are never resumed, because resumption would skip the check against the current CAs. All cryptography comes
-//! from `rustls` and `ring`. This crate knows nothing of sockets, HTTP or the configuration file.
+//! from `rustls` and AWS-LC. This crate knows nothing of sockets, HTTP or the configuration file.
 
 mod authorities;
 mod client;
@@ -52,5 +52,5 @@ impl MinVersion {
 }
 
 fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(rustls::crypto::aws_lc_rs::default_provider())
 }

@@ -46,7 +46,7 @@ impl ServerTls {
         let algorithms = provider.signature_verification_algorithms;
         let builder = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&self.min_version.allowed())
-            .expect("ring has cipher suites for both versions");
+            .expect("AWS-LC has cipher suites for both versions");
         let current = Arc::new(Current { tls: self.clone(), algorithms });
         let mut config = builder.with_client_cert_verifier(current.clone()).with_cert_resolver(current);
         config.alpn_protocols = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();

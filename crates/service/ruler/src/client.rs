@@ -255,7 +255,6 @@ mod tests {
 
     #[tokio::test]
     async fn credentials_come_from_settings_and_files() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let (folder, client) = (tempfile::tempdir().unwrap(), Client::new());
         let file = folder.path().join("secret");
         let alertmanager = |config| ClientAuth::of_alertmanager(&serde_json::from_value(config).unwrap());

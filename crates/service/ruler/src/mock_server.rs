@@ -68,7 +68,6 @@ impl MockServer {
     }
 
     pub(crate) async fn responding(responses: impl IntoIterator<Item = MockResponse>) -> Self {
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let state =
             Arc::new(ServerState { responses: Mutex::new(responses.into_iter().collect()), ..ServerState::default() });
         let handler = async |State(state): State<Arc<ServerState>>, method, uri: Uri, headers, body| {

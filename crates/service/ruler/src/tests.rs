@@ -151,7 +151,6 @@ impl Member {
         store: Arc<dyn BlobStore>,
         limits: Limits,
     ) -> Ruler {
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let Self { gossip, mut instance, monitor, renewal } = self;
         let token = skald_server::RulerToken::random();
         instance.login = Some(token.hash);

@@ -50,8 +50,6 @@ impl AzureStore {
     }
 
     pub(crate) fn paced(config: &AzureConfig, pacer: Pacer) -> Result<AzureStore, BlobError> {
-        // This fails only if a provider is already installed, which is fine.
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let fault = |reason: String| BlobError::Other { key: config.container.clone(), reason };
         let container = format!("{}/{}", config.endpoint.trim_end_matches('/'), config.container);
         let container = Url::parse(&container).map_err(|e| fault(format!("{container}: {e}")))?;

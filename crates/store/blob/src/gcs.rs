@@ -48,8 +48,6 @@ impl GcsStore {
     }
 
     pub(crate) fn paced(config: &GcsConfig, pacer: Pacer) -> Result<GcsStore, BlobError> {
-        // This fails only if a provider is already installed, which is fine.
-        let _ = rustls::crypto::ring::default_provider().install_default();
         // Endpoints for Google's own client, and so for Loki, include the path of the API.
         let endpoint = config.endpoint.trim_end_matches('/').trim_end_matches("/storage/v1");
         let url = |interface: &str| {

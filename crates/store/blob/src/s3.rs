@@ -45,8 +45,6 @@ impl S3Store {
     }
 
     pub(crate) fn paced(config: &S3Config, pacer: Pacer) -> Result<S3Store, BlobError> {
-        // This fails only if a provider is already installed, which is fine.
-        let _ = rustls::crypto::ring::default_provider().install_default();
         S3Store::open(config, pacer).map_err(|reason| BlobError::Other { key: config.bucket.clone(), reason })
     }
 

@@ -124,8 +124,6 @@ pub struct RedisCache {
 impl RedisCache {
     /// Starts the cache on the current tokio runtime. The server need not be up: all reads miss until it is reached.
     pub fn start(config: RedisConfig) -> Result<RedisCache, RedisError> {
-        // This fails only if a provider is already installed, which is fine.
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let counters = Arc::new(Counters::default());
         let link = Link::start(&config, counters.clone()).map_err(|e| RedisError { reason: e.to_string() })?;
         let config = Arc::new(config);

@@ -34,7 +34,7 @@ pub struct SortedBatches {
     from: Timestamp,
     to: Timestamp,
     /// The remaining batches of the current stream, if they only need joining.
-    joining: smallvec::IntoIter<[StreamBatch; 1]>,
+    joining: smallvec::IntoIter<StreamBatch, 1>,
     joined: RowsBuilder,
     joined_bytes: usize,
     /// A batch to emit unchanged, after the rows in `joined`.

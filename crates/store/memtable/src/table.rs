@@ -11,7 +11,7 @@ use std::{
 use hashbrown::HashMap;
 use parking_lot::{Mutex, RwLock};
 use skald_model::{Labels, RowSums, StreamBatch, TenantId, Timestamp};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// The batches of all tenants' streams. Shared through an `Arc`, with one inserting thread and any number of readers.
 #[derive(Debug, Default)]
@@ -51,14 +51,14 @@ impl Default for Tenant {
 }
 
 /// The batches of one stream. When there are many streams, most have only one batch per memtable.
-pub type Batches = SmallVec<[StreamBatch; 1]>;
+pub type Batches = SmallVec<StreamBatch, 1>;
 
 /// One stream's batches, in WAL order, and their statistics.
 #[derive(Debug)]
 pub(crate) struct Stream {
     pub(crate) batches: Batches,
     /// The offset of each batch, see [`TenantSize::bytes`].
-    pub(crate) offsets: SmallVec<[u64; 1]>,
+    pub(crate) offsets: SmallVec<u64, 1>,
     pub(crate) rows: u64,
     pub(crate) raw_bytes: u64,
     pub(crate) min: Timestamp,
@@ -162,8 +162,8 @@ impl Memtable {
                         raw_bytes: batch.raw_bytes() as u64,
                         min,
                         max,
-                        batches: smallvec![batch],
-                        offsets: smallvec![offset],
+                        batches: SmallVec::from([batch]),
+                        offsets: SmallVec::from([offset]),
                     };
                     streams.insert(labels, stream);
                 }

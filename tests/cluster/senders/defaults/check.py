@@ -74,7 +74,7 @@ def free_port() -> int:
 
 
 @contextmanager
-def running(command: Sequence[str | Path], folder: Path, **variables: str) -> Iterator["subprocess.Popen[bytes]"]:
+def running(command: Sequence[str | Path], folder: Path, **variables: str) -> Iterator[subprocess.Popen[bytes]]:
     """Runs `command` without the machine's proxies and settings, on the file `input` of `folder`."""
     environment = {"PATH": os.environ["PATH"] + ":/usr/sbin", "TZ": "UTC", **variables}
     (folder / "input").touch()

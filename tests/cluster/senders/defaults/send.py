@@ -2,12 +2,12 @@
 
 import os
 import sys
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from elasticsearch import Elasticsearch, helpers
 
 client = Elasticsearch(os.environ["URL"])
-second = datetime.now(timezone.utc).replace(microsecond=0)
+second = datetime.now(UTC).replace(microsecond=0)
 documents = [{"@timestamp": second, "message": line.rstrip()} for line in sys.stdin]
 
 client.indices.create(index="shop", settings={"number_of_shards": 1})

@@ -42,7 +42,7 @@ pub(crate) fn tls(authority: &Authority, identity: &Issued) -> Result<rustls::Cl
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(authority.pem.as_bytes())?)?;
     let chain = vec![CertificateDer::from_pem_slice(identity.cert.as_bytes())?];
-    let builder = rustls::ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into());
+    let builder = rustls::ClientConfig::builder_with_provider(rustls::crypto::aws_lc_rs::default_provider().into());
     let builder = builder.with_safe_default_protocol_versions()?.with_root_certificates(roots);
     let mut config = builder.with_client_auth_cert(chain, PrivateKeyDer::from_pem_slice(identity.key.as_bytes())?)?;
     // As in `skald-tls`. Memcached rejects a resumed session if it verifies clients.

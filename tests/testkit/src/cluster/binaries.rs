@@ -67,7 +67,7 @@ fn build() -> Result<PathBuf> {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(["build", "--quiet", "--workspace", "--exclude=skald-fuzz", "--bins", "--features=skald/kafka"]);
     command.current_dir(workspace_root());
-    // `cargo test` sets these. The build script of `ring` watches them, so passing them on would compile it again.
+    // `cargo test` sets these. Build scripts watch them, so passing them on would compile their crates again.
     for (name, _) in env::vars_os() {
         if name.to_str().is_some_and(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
             command.env_remove(name);

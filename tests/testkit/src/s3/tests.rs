@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 use super::*;
 
 async fn server() -> (S3Server, reqwest::Client) {
-    crate::access::prepare_tls();
     let server = S3Server::start("127.0.0.1:0".parse().unwrap()).await.unwrap();
     (server, reqwest::Client::new())
 }

@@ -28,16 +28,16 @@ fn make_certificate(certificate: &str, key: &str, constraints: &str) {
 
 /// Starts a server that responds with a list of one label, and returns its address.
 fn serve(certificate: &str, key: &str, checks_clients: bool) -> String {
-    // This fails only if a provider is already installed, which is fine.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let own = CertificateDer::from_pem_file(certificate).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(own.clone()).unwrap();
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let verifier = match checks_clients {
-        true => WebPkiClientVerifier::builder(roots.into()).build().unwrap(),
+        true => WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone()).build().unwrap(),
         false => WebPkiClientVerifier::no_client_auth(),
     };
-    let config = ServerConfig::builder().with_client_cert_verifier(verifier);
+    let config = ServerConfig::builder_with_provider(provider);
+    let config = config.with_safe_default_protocol_versions().unwrap().with_client_cert_verifier(verifier);
     let config = Arc::new(config.with_single_cert(vec![own], PrivateKeyDer::from_pem_file(key).unwrap()).unwrap());
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let addr = format!("https://{}", listener.local_addr().unwrap());

@@ -1,9 +1,9 @@
-use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use jsonwebtoken::{Algorithm, EncodingKey, Header};
-use ring::{
+use aws_lc_rs::{
     rand::SystemRandom,
     signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair},
 };
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use serde_json::json;
 
 use super::*;
@@ -15,7 +15,7 @@ const NOW: f64 = 1_700_000_000.0;
 fn key(id: &str) -> (EncodingKey, Value) {
     let (kind, random) = (&ECDSA_P256_SHA256_FIXED_SIGNING, SystemRandom::new());
     let private = EcdsaKeyPair::generate_pkcs8(kind, &random).unwrap();
-    let pair = EcdsaKeyPair::from_pkcs8(kind, private.as_ref(), &random).unwrap();
+    let pair = EcdsaKeyPair::from_pkcs8(kind, private.as_ref()).unwrap();
     let (x, y) = pair.public_key().as_ref()[1..].split_at(32);
     let [x, y] = [x, y].map(|half| URL_SAFE_NO_PAD.encode(half));
     (EncodingKey::from_ec_der(private.as_ref()), json!({"kty": "EC", "crv": "P-256", "kid": id, "x": x, "y": y}))
@@ -110,7 +110,7 @@ fn only_the_providers_signature_counts() {
     let ((private, public), (other, _)) = (key("1"), key("1"));
     let claims = claims(&json!({}));
     let unsigned = [json!({"alg": "none"}), claims.clone()].map(|part| URL_SAFE_NO_PAD.encode(part.to_string()));
-    let public_as_secret = EncodingKey::from_secret(public.to_string().as_bytes());
+    let public_as_secret = EncodingKey::from_secret(public.to_string().as_bytes()).unwrap();
     for (token, expect) in [
         (sign(Algorithm::ES256, "1", &other, &claims), JwtError::Signature),
         (sign(Algorithm::ES256, "2", &private, &claims), JwtError::UnknownKey),

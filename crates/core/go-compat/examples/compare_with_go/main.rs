@@ -1,4 +1,4 @@
-//! Compares the regular expressions with Go's on generated patterns. Needs Go 1.25 or newer.
+//! Compares the regular expressions with Go's on generated patterns. Needs Go 1.27 or newer.
 //!
 //! `cargo run -p skald-go-compat --example compare_with_go [PATTERNS] [SEED]`
 //!

@@ -23,7 +23,7 @@ pub(super) struct Columns {
     name_sets: NameSets,
     stream_numbers: HashMap<Labels, u32>,
     /// The visible stream labels of the previous line in this run, and the index of the stream they form.
-    last_visible: Option<(SmallVec<[NameId; 8]>, u32)>,
+    last_visible: Option<(SmallVec<NameId, 8>, u32)>,
     builder: LabelsBuilder,
     /// Size of `names` and `streams` in bytes.
     tables: usize,
@@ -43,7 +43,7 @@ impl Columns {
         let Passed { base, labels, names, line: text, .. } = passed;
         let (line, values, ends) = (self.lines.len(), self.values.len(), self.ends.len());
         self.lines.extend_from_slice(text);
-        let metadata: SmallVec<[(NameId, &[u8]); 8]> = labels.metadata_pairs(base).collect();
+        let metadata: SmallVec<(NameId, &[u8]), 8> = labels.metadata_pairs(base).collect();
         let found = (0..metadata.len() + labels.pairs_len()).map(|i| match metadata.get(i) {
             Some((name, _)) => *name,
             None => labels.pair_name(i - metadata.len()),
@@ -73,7 +73,7 @@ impl Columns {
         {
             return *number;
         }
-        let last_visible: SmallVec<[NameId; 8]> = visible().collect();
+        let last_visible: SmallVec<NameId, 8> = visible().collect();
         let stream = if last_visible.len() == base.labels.len() {
             base.labels.clone()
         } else {

@@ -122,7 +122,7 @@ impl LogEvaluator {
         for chunk in selected.chunks(CHUNK) {
             let worst = best.worst_time();
             let time_key = |timestamp: i64| directed(params.direction, timestamp);
-            let mut eligible: smallvec::SmallVec<[u32; CHUNK]> = smallvec::SmallVec::from_slice(chunk);
+            let mut eligible: smallvec::SmallVec<u32, CHUNK> = smallvec::SmallVec::from(chunk);
             eligible.retain(|row| worst.is_none_or(|worst| time_key(rows.timestamps[*row as usize]) <= worst));
             program.run(rows, &base, &eligible, |passed| best.add(rows, &run.labels, &passed))?;
         }

@@ -13,7 +13,7 @@ use crate::entries::LabelNames;
 pub(super) struct NameSets {
     sets: Vec<NameSet>,
     /// Index into `sets`, keyed by the number of metadata names and by all names.
-    index: HashMap<(usize, SmallVec<[NameId; 16]>), usize, rapidhash::fast::RandomState>,
+    index: HashMap<(usize, SmallVec<NameId, 16>), usize, rapidhash::fast::RandomState>,
     /// Set of the previous line, which the next line usually shares.
     last: usize,
 }
@@ -32,7 +32,7 @@ pub(super) struct NameSet {
 impl NameSets {
     /// Returns the approximate size of a set of `names` names in both tables.
     pub(super) const fn set_bytes(names: usize) -> usize {
-        size_of::<NameSet>() + size_of::<(usize, SmallVec<[NameId; 16]>, usize)>() + names * 2 * size_of::<NameId>()
+        size_of::<NameSet>() + size_of::<(usize, SmallVec<NameId, 16>, usize)>() + names * 2 * size_of::<NameId>()
     }
 
     /// Returns the set of the names `found`, of which the first `metadata` are structured metadata. A new set is passed
@@ -56,7 +56,7 @@ impl NameSets {
 
     fn get_or_insert(
         &mut self,
-        found: SmallVec<[NameId; 16]>,
+        found: SmallVec<NameId, 16>,
         metadata: usize,
         names: &Names,
         register: impl FnOnce(LabelNames) -> u32,

@@ -310,7 +310,7 @@ impl RangeState {
             return self.push_rows(rows, run, Samples::Each);
         }
         let grouped_columns = base.metadata().iter().filter(|(name, _)| self.keying.keeps(*name));
-        let grouped_columns: SmallVec<[_; 2]> = grouped_columns.take(2).collect();
+        let grouped_columns: SmallVec<_, 2> = grouped_columns.take(2).collect();
         match *grouped_columns {
             [] => {
                 let series = RunSeries::One(self.plain_series(&run.labels, None)?);

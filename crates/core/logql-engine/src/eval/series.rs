@@ -149,7 +149,7 @@ impl LabelledSeries {
 }
 
 /// The values that identify a row. Inline if they are as short as the name of a pod.
-type Identity = SmallVec<[u8; 40]>;
+type Identity = SmallVec<u8, 40>;
 
 /// A cache from row identity to series, so that labels are built only once. Several identities may map to one series.
 #[derive(Debug, Default)]

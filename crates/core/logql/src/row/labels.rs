@@ -20,7 +20,7 @@ pub struct RowLabels {
     arena: String,
     reservation: Reservation,
     /// Names of deleted stream labels and metadata.
-    deleted: SmallVec<[NameId; 8]>,
+    deleted: SmallVec<NameId, 8>,
     error: Option<&'static str>,
     details: String,
     /// Index of the row in the batch.

@@ -6,7 +6,7 @@ use smallvec::SmallVec;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Nesting {
     /// A number for each `[*]`, outermost first. Paths into the same array share it.
-    pub(crate) ids: SmallVec<[u64; 2]>,
+    pub(crate) ids: SmallVec<u64, 2>,
     /// The length of each array, in the order in which they begin in the line. An absent array has the length 0.
-    pub(crate) lens: SmallVec<[u32; 4]>,
+    pub(crate) lens: SmallVec<u32, 4>,
 }

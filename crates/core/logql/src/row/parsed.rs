@@ -15,7 +15,7 @@ type Label = (NameId, Range<u32>);
 /// Labels in the order in which they were set.
 #[derive(Debug, Default)]
 pub(super) struct ParsedLabels {
-    labels: SmallVec<[Label; 16]>,
+    labels: SmallVec<Label, 16>,
     /// Bloom filter of the names. Most lookups are misses.
     names: u64,
     /// The last position of each indexed name. It is never cleared, so a lookup compares the name at that position.

@@ -40,7 +40,7 @@ pub(super) struct Key {
 pub(super) struct Keys {
     cache: Vec<CachedKey>,
     /// The keys by parent and token.
-    ids: HashMap<(KeyId, SmallVec<[u8; TOKEN_BYTES_MAX]>), KeyId, rapidhash::fast::RandomState>,
+    ids: HashMap<(KeyId, SmallVec<u8, TOKEN_BYTES_MAX>), KeyId, rapidhash::fast::RandomState>,
     /// Whether keys that are invalid UTF-8 are ignored.
     only_text: bool,
     /// The last cached key of the current line.
@@ -141,7 +141,7 @@ impl Keys {
         if token.is_empty() || token.len() > TOKEN_BYTES_MAX || parent == KeyId::UNCACHED {
             return Key { id: KeyId::UNCACHED, label: self.label(path, names, needed) };
         }
-        let place = (parent, SmallVec::from_slice(token));
+        let place = (parent, SmallVec::from(token));
         if let Some(&id) = self.ids.get(&place) {
             return self.advance(id);
         }

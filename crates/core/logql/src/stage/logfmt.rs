@@ -101,7 +101,7 @@ impl Logfmt {
 
     fn run_extractions(&mut self, row: &mut RowContext<'_>) {
         let line = row.line.get(row.original);
-        let mut found: SmallVec<[bool; 16]> = SmallVec::from_elem(false, self.extractions.len());
+        let mut found: SmallVec<bool, 16> = std::iter::repeat_n(false, self.extractions.len()).collect();
         let mut error = None;
         for pair in (Pairs { line, at: 0 }) {
             match pair {

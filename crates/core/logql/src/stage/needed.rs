@@ -15,7 +15,7 @@ use crate::{
 pub enum Needed {
     All,
     Some {
-        labels: SmallVec<[NameId; 8]>,
+        labels: SmallVec<NameId, 8>,
         /// Whether errors are used. If so, parsers must read to the end of the line.
         errors: bool,
     },

@@ -26,7 +26,8 @@ pub(super) fn split(object: &[u8]) -> Result<(&[u8], &[u8]), FormatError> {
         let header_bytes = (be_u32(&mut reader)? as usize).checked_sub(own_bytes)?;
         let header = reader.take(header_bytes)?;
         let data_bytes = be_u32(&mut reader)? as usize;
-        Some((header, reader.take(data_bytes)?)).filter(|_| reader.remaining() == 0)
+        let data = reader.take(data_bytes)?;
+        (reader.remaining() == 0).then_some((header, data))
     };
     // The first length includes its own four bytes, except in very old chunks.
     split_with(4).or_else(|| split_with(0)).ok_or(FormatError::Malformed("chunk wrapper"))

@@ -10,7 +10,7 @@ use super::{Labels, Sorted};
 #[derive(Debug, Default)]
 pub struct LabelsBuilder {
     text: String,
-    pairs: SmallVec<[Pair; 16]>,
+    pairs: SmallVec<Pair, 16>,
 }
 
 /// A pair in the text of a builder.

@@ -153,7 +153,7 @@ fn a_large_page_ends_before_the_text_of_another_program() {
 #[test]
 fn only_structured_lines_get_small_flushed_pages() {
     let structured = structured_rows(60_000);
-    let word = |bits: i64| (0..6).map(move |at| b'g' + (bits >> (4 * at) & 15) as u8).chain([b' ']);
+    let word = |bits: i64| (0..6).map(move |at| b'g' + (bits >> (4 * at) & 15) as u8).chain(*b" ");
     let words = |row: &Row| (1..7).flat_map(|factor| word(row.timestamp / factor)).collect();
     let prose: Vec<Row> = structured.iter().map(|row| Row { line: words(row), ..row.clone() }).collect();
     for (rows, expect) in [(structured, [1024, 256]), (prose, [1024, 1024])] {

@@ -51,7 +51,7 @@ proptest! {
         prop_assume!(!sorted.is_empty());
         let object = write(&[to_rows(&sorted)], options(page_bytes, Codec::default()));
         let ends: Vec<Timestamp> = ends.into_iter().map(Timestamp).collect();
-        let times = TimeSet::union(ends.chunks_exact(2).map(|ends| (ends[0], ends[1])));
+        let times = TimeSet::union(ends.as_chunks().0.iter().map(|&[from, to]| (from, to)));
         let index = index(&object, &directory(&object).sections[0]);
         let wanted = index.streams().all().filter(|number| index.streams().get(number).value("pod") != Some("p-1"));
         let columns = Columns { lines: LineSelection::Lengths, ..Columns::ALL };

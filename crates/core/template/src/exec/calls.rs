@@ -41,7 +41,7 @@ impl<'r> Execution<'r, '_> {
         if let Body::ShortCircuit { until } = definition.body {
             return self.short_circuit(until, arguments, dot, last);
         }
-        let mut values: smallvec::SmallVec<[Value<'r>; 4]> = smallvec::SmallVec::new();
+        let mut values: smallvec::SmallVec<Value<'r>, 4> = smallvec::SmallVec::new();
         let param = |i: usize| params.get(i).copied().or(definition.rest).unwrap_or(Param::Any);
         for (i, term) in arguments.iter().enumerate() {
             let value = self.argument(term, Some(param(i)), dot)?;

@@ -141,7 +141,7 @@ impl EventDelegate for Counter {
 
     async fn notify_leave(&self, _node: Arc<NodeState<NodeName, SocketAddr>>) {
         // Saturating is enough: a wrong count only affects the number of retransmissions.
-        let _ = self.0.count.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |n| Some(n.saturating_sub(1)));
+        let _ = self.0.count.try_update(Ordering::Relaxed, Ordering::Relaxed, |n| Some(n.saturating_sub(1)));
     }
 
     async fn notify_update(&self, _node: Arc<NodeState<NodeName, SocketAddr>>) {}

@@ -2,12 +2,12 @@
 
 use std::{fs, time::Duration};
 
+use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
 use axum::{Router, routing::any};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use parking_lot::Mutex;
 use reqwest::RequestBuilder;
-use ring::signature::{Ed25519KeyPair, KeyPair};
 use skald_access::{PasswordHash, TokenHash};
 use skald_config::Config;
 
@@ -26,7 +26,6 @@ struct Fixture {
 
 impl Fixture {
     async fn start(change: impl FnOnce(&mut Config)) -> Result<Self, String> {
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let mut config = Config::default();
         (config.server.http_listen_address, config.server.http_path_prefix) = ("127.0.0.1".into(), PREFIX.into());
         (config.server.http_listen_port, config.server.grpc_listen_port) = (0, 0);
@@ -292,7 +291,7 @@ async fn a_lease_ends_with_the_access() {
 
 /// Generates an Ed25519 key. Returns its key set and a function that signs tokens with it.
 fn key(id: &'static str) -> (String, impl Fn(&str, i64) -> String) {
-    let private = Ed25519KeyPair::generate_pkcs8(&ring::rand::SystemRandom::new()).unwrap();
+    let private = Ed25519KeyPair::generate_pkcs8(&aws_lc_rs::rand::SystemRandom::new()).unwrap();
     let x = URL_SAFE_NO_PAD.encode(Ed25519KeyPair::from_pkcs8(private.as_ref()).unwrap().public_key());
     let sign = move |tenant: &str, valid_secs: i64| {
         let exp = skald_runtime::Clock::system().now_ns() / 1_000_000_000 + valid_secs;

@@ -25,7 +25,6 @@ fn https(issued: &Issued) -> impl FnOnce(&mut Config) {
 }
 
 async fn server(change: impl FnOnce(&mut Config)) -> Fixture {
-    let _ = rustls::crypto::ring::default_provider().install_default();
     Fixture::mounted(change, axum::Router::new()).await
 }
 

@@ -52,7 +52,7 @@ fn check(
         }
     }
     let (name_max, value_max) = (limits.max_label_name_length, limits.max_label_value_length);
-    let mut names: SmallVec<[&str; 16]> = SmallVec::new();
+    let mut names: SmallVec<&str, 16> = SmallVec::new();
     for (name, value) in pairs.iter().filter(|(_, value)| !value.is_empty()) {
         if !is_label_name(name) {
             let text = format!(
@@ -91,7 +91,7 @@ fn check(
         );
         return reject(Reason::DuplicateLabelNames, text);
     }
-    let missing: SmallVec<[&str; 4]> =
+    let missing: SmallVec<&str, 4> =
         limits.enforced_labels.iter().map(String::as_str).filter(|name| !names.contains(name)).collect();
     if !missing.is_empty() {
         let text = format!(

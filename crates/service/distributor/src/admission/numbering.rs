@@ -16,7 +16,7 @@ impl Numbering {
     pub(crate) fn number(&self, now: Timestamp, rows: u64) -> u64 {
         let clock = u64::try_from(now.as_nanos()).unwrap_or(0).max(1);
         let update = |next: u64| Some(next.max(clock) + rows);
-        let before = self.next.fetch_update(Ordering::Relaxed, Ordering::Relaxed, update);
+        let before = self.next.try_update(Ordering::Relaxed, Ordering::Relaxed, update);
         before.expect("the closure always returns Some").max(clock)
     }
 }

@@ -125,7 +125,7 @@ impl World {
         let cache: Arc<dyn Cache> = Arc::new(MemoryCache::new(MemoryConfig::default()));
         let absences = Arc::new(AtomicUsize::new(0));
         let left = absences.clone();
-        let schedulers = move || match left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |n| n.checked_sub(1)) {
+        let schedulers = move || match left.try_update(Ordering::Relaxed, Ordering::Relaxed, |n| n.checked_sub(1)) {
             Ok(_) => Vec::new(),
             Err(_) => vec![("s".to_owned(), api.clone())],
         };

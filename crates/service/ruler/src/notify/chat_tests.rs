@@ -52,7 +52,6 @@ struct Service {
 
 impl Service {
     async fn start(format: WebhookFormat) -> (Arc<Self>, String) {
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let service = Arc::new(Self {
             format,
             accepted: Mutex::default(),

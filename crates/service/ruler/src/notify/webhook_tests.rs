@@ -27,7 +27,6 @@ struct Webhook {
 }
 
 async fn serve(is_down: bool) -> (Arc<Mutex<Webhook>>, AlertmanagerConfig) {
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let handler = async |State(webhook): State<Arc<Mutex<Webhook>>>, Json(body): Json<Value>| {
         let describe = |alert: &Value| format!("{} {}", alert["labels"]["alertname"], alert["status"]).replace('"', "");
         let message = Vec::from_iter(body["alerts"].as_array().unwrap().iter().map(describe)).join(", ");

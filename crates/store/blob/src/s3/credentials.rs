@@ -70,7 +70,6 @@ mod tests {
 
     #[tokio::test]
     async fn configured_keys_ignore_a_foreign_session_token() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let variables = |id: &str| {
             let builder = AmazonS3Builder::new().with_access_key_id(id).with_secret_access_key("theirs");
             builder.with_token("token")
@@ -99,7 +98,6 @@ mod tests {
 
     #[tokio::test]
     async fn a_profile_comes_after_the_environment_and_before_the_instance() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, "[default]\naws_access_key_id=profile\naws_secret_access_key=s").unwrap();
         let profile =

@@ -1,6 +1,6 @@
 //! Keys as Memcached accepts them: at most 250 bytes, without spaces or control characters.
 
-use ring::digest::{SHA256, digest};
+use aws_lc_rs::digest::{SHA256, digest};
 
 pub(super) const KEY_BYTES_MAX: usize = 250;
 

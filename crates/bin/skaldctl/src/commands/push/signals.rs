@@ -32,7 +32,8 @@ pub(super) async fn run(push: impl Future<Output = anyhow::Result<()>>, stop: &S
     };
     stop.request();
     if let Err(failure) = finish(push, signals.repeated()).await {
-        error::report(&failure);
+        // The signal gives the exit status.
+        let _ = error::report(&failure);
     }
     end_by(number)
 }

@@ -33,7 +33,7 @@ pub(super) struct Keys<'a> {
 /// The encoded labels of an example, and the keyed values among them.
 struct Base {
     encoded: Vec<u8>,
-    positions: SmallVec<[ValuePosition; 2]>,
+    positions: SmallVec<ValuePosition, 2>,
 }
 
 /// The position of a keyed value in encoded labels.

@@ -1,7 +1,7 @@
 //! A list of needles, of which one pass over a text finds the few that may be in it.
 
 use aho_corasick::AhoCorasick;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::needle::{Haystack, Needle, folded};
 
@@ -35,8 +35,8 @@ impl List {
     ) -> bool {
         let mut needles = self.needles.iter().enumerate();
         let Some(pieces) = &self.pieces else { return needles.any(|(number, needle)| is_found(number, needle, text)) };
-        let mut is_candidate: SmallVec<[bool; 256]> = smallvec![false; self.needles.len()];
-        let mut candidates: SmallVec<[usize; 8]> = SmallVec::new();
+        let mut is_candidate: SmallVec<bool, 256> = std::iter::repeat_n(false, self.needles.len()).collect();
+        let mut candidates: SmallVec<usize, 8> = SmallVec::new();
         for found in pieces.find_overlapping_iter(text.get(true)) {
             skald_job::spend(1);
             if !std::mem::replace(&mut is_candidate[found.pattern().as_usize()], true) {

@@ -99,7 +99,7 @@ impl Spelling {
         if piece.chars().all(escapes::is_plain) {
             return LineCondition::NEVER;
         }
-        let letters = piece.bytes().filter_map(escapes::short_form).chain([b'u']);
+        let letters = piece.bytes().filter_map(escapes::short_form).chain(*b"u");
         let escape = LineCondition::any(letters.map(|letter| LineCondition::literal([b'\\', letter])));
         let plain = piece.split(|character| !escapes::is_plain(character));
         LineCondition::all([escape].into_iter().chain(plain.map(|part| self.literal(part, any_case))))

@@ -153,8 +153,8 @@ impl Builder {
         out.resize(base + size.bytes() as usize, 0);
         // For each plane, the bits of the 64 slots starting at the current one.
         let mut ahead = [0u64; PLANES];
-        let groups = out[base..].as_chunks_mut::<8>().0.chunks_exact_mut(PLANES);
-        for ((number, out), slots) in groups.enumerate().zip(self.slots.chunks_exact(WIDTH as usize)).rev() {
+        let groups = out[base..].as_chunks_mut::<8>().0.as_chunks_mut::<PLANES>().0.iter_mut();
+        for ((number, out), slots) in groups.enumerate().zip(self.slots.as_chunks::<{ WIDTH as usize }>().0).rev() {
             // Slots without an equation are free. Filling them randomly keeps false positives rare.
             let mut random: [u64; PLANES] = std::array::from_fn(|plane| mix((number * PLANES + plane + 1) as u64));
             for &pattern in slots.iter().rev() {

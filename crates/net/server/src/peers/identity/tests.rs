@@ -53,7 +53,6 @@ async fn an_older_version_serves_only_calls_for_an_older_version() {
 
 #[tokio::test]
 async fn http_calls_for_others_are_refused() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let fixture = server(1).await;
     let dialer = fixture.server.dialer();
     let own = Instance { incarnation: Some(fixture.server.identity().incarnation()), ..Instance::new("r", "a", "") };

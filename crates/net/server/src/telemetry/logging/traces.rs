@@ -199,7 +199,6 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn spans_reach_the_collector_with_their_service_and_request() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let folder = tempfile::tempdir().unwrap();
         let (certificate, key) = self_signed(&["127.0.0.1"]).unwrap().write(folder.path()).unwrap();
         let identity = Identity::from_pem(read(&certificate).unwrap(), read(&key).unwrap());
@@ -250,7 +249,6 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn unreadable_certificates_are_named() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
         for protocol in ["grpc", "http/protobuf"] {
             let (export, _) = environment::read(|name| match name {
                 "OTEL_EXPORTER_OTLP_ENDPOINT" => Some("https://collector:4317".to_owned()),

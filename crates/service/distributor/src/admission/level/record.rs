@@ -46,7 +46,7 @@ struct Record<'a> {
     has_error: bool,
     wraps_line: bool,
     /// They are read only if no field states the level.
-    messages: SmallVec<[Written<'a>; MESSAGES_MAX]>,
+    messages: SmallVec<Written<'a>, MESSAGES_MAX>,
 }
 
 impl LevelDetector<'_> {

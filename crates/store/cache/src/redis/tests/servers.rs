@@ -82,8 +82,6 @@ impl Server {
 
     fn open(&self) -> redis::Client {
         let Some(authorities) = self.authorities.clone() else { return redis::Client::open(self.url()).unwrap() };
-        // An error means that a provider is installed already, which serves as well.
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let certificates = redis::TlsCertificates { client_tls: None, root_cert: Some(authorities) };
         redis::Client::build_with_tls(self.url(), certificates).unwrap()
     }

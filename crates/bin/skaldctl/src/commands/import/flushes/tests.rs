@@ -22,7 +22,6 @@ fn ring(flushed: &[&str]) -> String {
 
 /// Serves `pages` in order and repeats the last. Returns a client and the paths of its requests.
 async fn serve(pages: Vec<String>) -> (Client, Arc<Mutex<Vec<String>>>) {
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let paths = Arc::new(Mutex::new(Vec::new()));
     let seen = paths.clone();
     let app = Router::new().fallback(move |request: Request| {

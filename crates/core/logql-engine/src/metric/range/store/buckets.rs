@@ -9,7 +9,7 @@ use crate::metric::range::Bucket;
 pub(super) struct Buckets<B> {
     pub(super) base: usize,
     /// Where series are many, most never get a second bucket.
-    pub(super) list: SmallVec<[B; 1]>,
+    pub(super) list: SmallVec<B, 1>,
 }
 
 impl<B: Bucket> Buckets<B> {
@@ -25,7 +25,7 @@ impl<B: Bucket> Buckets<B> {
         }
         if id < self.base {
             let missing = self.base - id;
-            self.list.insert_many(0, std::iter::repeat_n(B::default(), missing));
+            self.list.splice(..0, std::iter::repeat_n(B::default(), missing));
             self.base = id;
         }
         let at = id - self.base;
