@@ -34,9 +34,10 @@ fn companions_reuse_the_release_build() {
 /// `cargo install` builds one package after the other.
 #[test]
 fn each_program_alone_has_the_features_of_both() {
-    let both = tree(&["--edges=no-dev"]);
+    // Without a target, the tree omits what a macro depends on if a program has the same dependency.
+    let both = tree(&["--edges=no-dev", "--target=host-tuple"]);
     for program in ["skald", "skaldctl"] {
-        let alone = tree(&["--edges=no-dev", "-p", program]);
+        let alone = tree(&["--edges=no-dev", "--target=host-tuple", "-p", program]);
         let rebuilt: Vec<_> = alone.difference(&both).collect();
         assert!(rebuilt.is_empty(), "{program} lacks features that the other program gives these: {rebuilt:#?}");
     }

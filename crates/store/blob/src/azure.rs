@@ -41,7 +41,7 @@ pub struct AzureStore {
 }
 
 impl AzureStore {
-    /// Creates the clients without sending a request. Installs the process's TLS provider if there is none.
+    /// Creates the clients without sending a request.
     ///
     /// # Errors
     /// If the endpoint is not a URL, or the credentials are incomplete.

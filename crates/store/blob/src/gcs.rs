@@ -39,7 +39,7 @@ pub struct GcsStore {
 }
 
 impl GcsStore {
-    /// Creates the clients without sending a request. Installs the process's TLS provider if there is none.
+    /// Creates the clients without sending a request.
     ///
     /// # Errors
     /// If the endpoint is not a URL, or the credentials cannot be read.

@@ -234,7 +234,7 @@ pub(crate) fn map_error(key: &str, error: &object_store::Error) -> BlobError {
         _ if ARCHIVED_CODES.iter().any(|code| reason.contains(code)) => BlobError::Archived { key },
         E::PermissionDenied { .. } | E::Unauthenticated { .. } => BlobError::Denied { key, reason },
         E::Generic { .. } => match status_of(error) {
-            // The client recognises these statuses for reads and writes, but not for listings.
+            // The client does not recognise these statuses for every kind of request.
             Some(401 | 403) => BlobError::Denied { key, reason },
             Some(408) => BlobError::Unavailable { key, reason },
             Some(429) => BlobError::Throttled { key, reason },

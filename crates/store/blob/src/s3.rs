@@ -38,8 +38,7 @@ pub struct S3Store {
 }
 
 impl S3Store {
-    /// Creates the clients without sending a request. Blocks to read profiles. Installs the
-    /// process's TLS provider if there is none.
+    /// Creates the clients without sending a request. Blocks to read profiles.
     pub fn new(config: &S3Config) -> Result<S3Store, BlobError> {
         Self::paced(config, Pacer::default())
     }

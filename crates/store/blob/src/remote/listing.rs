@@ -3,7 +3,7 @@
 use object_store::list::{PaginatedListOptions, PaginatedListResult};
 
 use super::{LIST_PAGE_KEYS_MAX, Remote, blob_meta, map_error};
-use crate::{BlobError, BlobMeta, check_prefix};
+use crate::{BlobError, BlobMeta, check_prefix, transport::chain_text};
 
 impl Remote {
     pub(crate) async fn list(
@@ -43,11 +43,19 @@ impl Remote {
             let (lister, folder, options) = (lister.clone(), folder.clone(), options.clone());
             async move {
                 let page = lister.list_paginated(folder.as_deref(), options).await;
-                page.map_err(|e| map_error(folder.as_deref().unwrap_or("/"), &e))
+                page.map_err(|e| list_error(folder.as_deref().unwrap_or("/"), &e))
             }
         };
         self.pacer.read(prefix, None, request).await
     }
+}
+
+/// A prefix without objects has an empty listing, so 404 means that the bucket or the endpoint is wrong.
+fn list_error(prefix: &str, error: &object_store::Error) -> BlobError {
+    if matches!(error, object_store::Error::NotFound { .. }) {
+        return BlobError::Other { key: prefix.to_owned(), reason: chain_text(error) };
+    }
+    map_error(prefix, error)
 }
 
 /// The objects received so far, in the server's order.
