@@ -3,7 +3,6 @@
 
 use std::{collections::BTreeSet, ffi::CStr, fs};
 
-use memchr::memmem;
 use skald_testkit::{Binaries, Service};
 
 /// Crates that only some roles need. LogQL and the object store clients are in every binary, because all of them parse
@@ -51,7 +50,7 @@ fn number(bytes: &[u8], at: usize, len: usize) -> usize {
 }
 
 /// Names of the functions in the symbol table of a 64-bit little-endian ELF file.
-fn functions(elf: &[u8]) -> Vec<&str> {
+fn functions(elf: &[u8]) -> Vec<String> {
     const SYMBOL_TABLE: usize = 2;
     const FUNCTION: u8 = 2;
     assert_eq!(&elf[..6], b"\x7fELF\x02\x01", "a 64-bit little-endian ELF file");
@@ -71,15 +70,19 @@ fn functions(elf: &[u8]) -> Vec<&str> {
         let rest = &names[number(symbol, 0, 4)..];
         CStr::from_bytes_until_nul(rest).expect("a terminated name").to_str().expect("ASCII names")
     };
-    defined.map(name).collect()
+    defined.map(name).map(|name| format!("{:#}", rustc_demangle::demangle(name))).collect()
 }
 
-/// Returns the [`CRATES`] that define any of `functions`. Both Rust mangling schemes encode a crate as its length
-/// followed by its name.
-fn found(functions: &[&str]) -> BTreeSet<&'static str> {
-    let all = functions.join("\n");
-    let has = |name: &str| memmem::find(all.as_bytes(), format!("{}{name}", name.len()).as_bytes()).is_some();
-    CRATES.into_iter().filter(|name| has(name)).collect()
+/// Returns the [`CRATES`] that define any of `functions`.
+fn found(functions: &[String]) -> BTreeSet<&'static str> {
+    CRATES.into_iter().filter(|name| functions.iter().any(|function| crate_of(function) == Some(name))).collect()
+}
+
+/// Returns the crate of a function or an inherent method. Methods of traits have none, because a role also formats and drops
+/// the shared types of crates that it never calls.
+fn crate_of(function: &str) -> Option<&str> {
+    let (name, _) = function.trim_start_matches('<').split_once("::")?;
+    (!function.contains(" as ")).then_some(name)
 }
 
 #[test]
@@ -99,6 +102,6 @@ fn reads_the_symbols_of_this_program() {
     let own = fs::read(std::env::current_exe().expect("a path")).expect("this program");
     let functions = functions(&own);
     assert!(functions.iter().any(|name| name.contains("reads_the_symbols_of_this_program")));
-    assert!(functions.iter().any(|name| name.contains("13skald_testkit")));
-    assert!(!functions.iter().any(|name| name.contains("9skald_wal")));
+    assert!(functions.iter().any(|name| crate_of(name) == Some("skald_testkit")));
+    assert!(!found(&functions).contains("skald_wal"));
 }

@@ -54,7 +54,8 @@ fn histogram_of(query: &str) -> String {
 #[test]
 fn grafanas_grammar_accepts_the_aliases_but_not_the_additions() -> Result<()> {
     let mut valid = vec![DISTINCT.to_owned(), format!(r#"{SHOP} tag="tags[*]""#)];
-    let mut invalid = vec![format!("approx_count_distinct(user, {SHOP} [1h]) by ()")];
+    valid.push(format!("approx_count_distinct(user, {SHOP} [1h]) by ()"));
+    let mut invalid = Vec::new();
     for (addition, alias, ..) in ADDITIONS {
         valid.push(format!("{SHOP} | {alias} {CLICK}"));
         valid.push(histogram_of(&format!("{SHOP} | {alias} | drop __error__")));

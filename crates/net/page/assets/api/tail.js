@@ -106,7 +106,7 @@ async function poll(text, start, position, view, signal) {
 async function readAll(text, from, to, position, view, signal) {
   const end = nanos(to);
   position.rewind();
-  for (let cursor = from < BigInt(end) ? 'new' : ''; cursor; ) {
+  for (let cursor = from < BigInt(end) ? 'new' : ''; cursor;) {
     const parameters = { start: String(from), end, limit: LINES_MAX, direction: 'forward', cursor };
     const page = await query(text, { from: Number(from) / 1e6, to }, parameters, signal);
     // Timestamps stand in for arrival numbers: a line is forgotten once no poll can return it.

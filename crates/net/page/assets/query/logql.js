@@ -20,7 +20,7 @@ const TOKEN =
 /** @param {string} query @returns {Token[]} */
 export function tokens(query) {
   const out = [];
-  for (let at = 0; at < query.length; ) {
+  for (let at = 0; at < query.length;) {
     if (/\s/.test(query[at])) {
       at += 1;
       continue;
