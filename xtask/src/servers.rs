@@ -15,7 +15,7 @@ use crate::{
 /// Pins the jars of Kafka.
 const POM: &str = "tests/servers/pom.xml";
 
-const COPY_JARS: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies";
+const COPY_JARS: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies";
 
 /// The programs of `helm.sh`, by folder.
 pub(crate) const KUBERNETES: [(&str, &str); 3] = [
