@@ -78,7 +78,7 @@ impl<B: Bucket> Store<B> {
     }
 
     /// Like [`Store::locate`], for a row of a page that has `spanned` its buckets.
-    #[inline]
+    #[inline(always)]
     fn bucket_of(&mut self, spanned: Option<&Spanned>, timestamp: i64) -> Option<usize> {
         match spanned {
             Some(spanned) => spanned.buckets[spanned.interval(timestamp)],
@@ -86,7 +86,8 @@ impl<B: Bucket> Store<B> {
         }
     }
 
-    #[inline]
+    /// It runs for each row, where a call costs as much as the work.
+    #[inline(always)]
     fn add_to(&mut self, series: u32, bucket: usize, position: Position, value: f64) -> usize {
         let buckets = self.series(series);
         let before = buckets.bytes();

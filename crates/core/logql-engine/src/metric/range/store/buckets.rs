@@ -13,12 +13,13 @@ pub(super) struct Buckets<B> {
 }
 
 impl<B: Bucket> Buckets<B> {
-    #[inline]
+    #[inline(always)]
     pub(super) fn at(&mut self, id: usize) -> &mut B {
         let at = id.wrapping_sub(self.base);
         if at < self.list.len() { &mut self.list[at] } else { self.extend_to(id) }
     }
 
+    #[inline(never)]
     fn extend_to(&mut self, id: usize) -> &mut B {
         if self.list.is_empty() {
             self.base = id;
