@@ -60,10 +60,10 @@ add_libraries_of() {
   local library
   for library in $(ldd "$@" 2> /dev/null | grep -oE '/\S+ \(' | tr -d ' (' | sort -u); do
     case $library in
-      # A program from conda-forge looks in ../lib. An image must not repeat the path of $TOOLS: a container's volume could
-      # hide it, or its user could lack access to it.
-      "$TOOLS"/*) cp --dereference "$library" "$ROOT/usr/lib" ;;
-      *) cp --parents --dereference "$(realpath -s "$library")" "$ROOT" ;;
+      /lib* | /usr/lib*) cp --parents --dereference "$(realpath -s "$library")" "$ROOT" ;;
+      # An image has no ld.so.cache to find other folders, and a program from conda-forge looks in ../lib. An image must not repeat
+      # the path of $TOOLS either: a container's volume could hide it, or its user could lack access to it.
+      *) cp --dereference "$library" "$ROOT/usr/lib" ;;
     esac
   done
 }
