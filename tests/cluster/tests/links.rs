@@ -50,7 +50,7 @@ fn number(bytes: &[u8], at: usize, len: usize) -> usize {
 }
 
 /// Names of the functions in the symbol table of a 64-bit little-endian ELF file.
-fn functions(elf: &[u8]) -> Vec<String> {
+fn functions(elf: &[u8]) -> Vec<&str> {
     const SYMBOL_TABLE: usize = 2;
     const FUNCTION: u8 = 2;
     assert_eq!(&elf[..6], b"\x7fELF\x02\x01", "a 64-bit little-endian ELF file");
@@ -70,19 +70,26 @@ fn functions(elf: &[u8]) -> Vec<String> {
         let rest = &names[number(symbol, 0, 4)..];
         CStr::from_bytes_until_nul(rest).expect("a terminated name").to_str().expect("ASCII names")
     };
-    defined.map(name).map(|name| format!("{:#}", rustc_demangle::demangle(name))).collect()
+    defined.map(name).collect()
 }
 
 /// Returns the [`CRATES`] that define any of `functions`.
-fn found(functions: &[String]) -> BTreeSet<&'static str> {
-    CRATES.into_iter().filter(|name| functions.iter().any(|function| crate_of(function) == Some(name))).collect()
+fn found(functions: &[&str]) -> BTreeSet<&'static str> {
+    let defining: BTreeSet<_> = functions.iter().filter_map(|function| crate_of(function)).collect();
+    CRATES.into_iter().filter(|name| defining.contains(name)).collect()
 }
 
-/// Returns the crate of a function or an inherent method. Methods of traits have none, because a role also formats and drops
-/// the shared types of crates that it never calls.
-fn crate_of(function: &str) -> Option<&str> {
-    let (name, _) = function.trim_start_matches('<').split_once("::")?;
-    (!function.contains(" as ")).then_some(name)
+/// Returns the crate that defines a function or an inherent method: the first one in its symbol. Later crates only give type
+/// arguments, or have compiled the copy. Demangling all symbols would take minutes.
+fn crate_of(symbol: &str) -> Option<&str> {
+    let (nesting, rest) = symbol.strip_prefix("_R")?.split_once("Cs")?;
+    // These mark the methods of traits. A role also formats and drops the shared types of crates that it never calls.
+    if nesting.contains(['X', 'Y']) {
+        return None;
+    }
+    let (_hash, rest) = rest.split_once('_')?;
+    let (length, rest) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit())?);
+    rest.get(..length.parse().ok()?)
 }
 
 #[test]
