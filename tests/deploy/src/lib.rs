@@ -19,9 +19,6 @@ pub mod tools;
 
 use std::path::PathBuf;
 
-// It only selects the features of other dependencies.
-use skald_features as _;
-
 /// The workspace root.
 pub fn root() -> PathBuf {
     std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
