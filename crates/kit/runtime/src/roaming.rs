@@ -20,7 +20,10 @@ use std::{
     thread,
 };
 
-use tokio::{runtime::Handle, sync::oneshot};
+use tokio::{
+    runtime::{self, Handle},
+    sync::oneshot,
+};
 
 use crate::panics::catch_panic;
 
@@ -37,8 +40,9 @@ thread_local! {
     static TURN: RefCell<Option<Turn>> = const { RefCell::new(None) };
 }
 
-#[derive(Default)]
 struct Turn {
+    /// The runtime of this thread. A task of another one would put its timers and jobs here, and lose them at a shutdown.
+    runtime: runtime::Id,
     woken: VecDeque<Arc<Task>>,
     next_job: Option<Job>,
 }
@@ -63,12 +67,12 @@ pub(crate) fn start(job: Job) {
 
 /// Runs `hand_over` and polls the tasks that are woken meanwhile. Returns the next job of this thread.
 fn take_turn(hand_over: Box<dyn FnOnce()>) -> Option<Job> {
-    TURN.set(Some(Turn::default()));
+    TURN.set(Some(Turn { runtime: Handle::current().id(), woken: VecDeque::new(), next_job: None }));
     // A destructor may panic. A turn that was left open would swallow the wake-ups of this thread.
     drop(catch_unwind(AssertUnwindSafe(hand_over)));
     let woken = std::iter::from_fn(|| TURN.with_borrow_mut(|turn| turn.as_mut()?.woken.pop_front()));
     woken.take(POLLS_MAX).for_each(|task| drop(catch_unwind(AssertUnwindSafe(|| task.poll()))));
-    let Turn { woken, next_job } = TURN.take()?;
+    let Turn { woken, next_job, .. } = TURN.take()?;
     woken.into_iter().for_each(Task::schedule);
     next_job
 }
@@ -125,9 +129,11 @@ impl Task {
     }
 
     fn schedule(self: Arc<Self>) {
+        let queue = |turn: &RefCell<Option<Turn>>| {
+            let mut turn = turn.borrow_mut();
+            turn.as_mut().filter(|it| it.runtime == self.runtime.id()).map(|it| it.woken.push_back(self.clone()))
+        };
         // The destructor of another thread-local value may wake a task.
-        let queue =
-            |turn: &RefCell<Option<Turn>>| turn.borrow_mut().as_mut().map(|it| it.woken.push_back(self.clone()));
         if !matches!(TURN.try_with(queue), Ok(Some(()))) {
             self.runtime.clone().spawn(async move { self.poll() });
         }
@@ -256,6 +262,30 @@ mod tests {
         });
         let result: thread::Result<()> = catch_panic(task).await;
         assert_eq!(result.unwrap_err().downcast_ref(), Some(&"a bug"));
+    }
+
+    #[test]
+    fn a_task_stays_in_its_runtime_when_a_task_of_another_wakes_it() {
+        let [own, other] = [(); 2].map(|()| runtime::Builder::new_current_thread().build().unwrap());
+        let (wake, woken) = oneshot::channel();
+        let (begin, begun) = oneshot::channel();
+        let task = {
+            let _entered = own.enter();
+            spawn_roaming(async move {
+                begin.send(()).unwrap();
+                woken.await.unwrap();
+                Handle::current().id()
+            })
+        };
+        own.block_on(begun).unwrap();
+        let waking = async move {
+            leave_the_runtime().await;
+            wake.send(()).unwrap();
+        };
+        other.block_on(async { spawn_roaming(waking).await });
+        // This waits for the end of the turn.
+        drop(other);
+        assert_eq!(own.block_on(task), own.handle().id());
     }
 
     #[tokio::test]
