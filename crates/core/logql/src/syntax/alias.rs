@@ -56,22 +56,21 @@ impl Alias {
     }
 }
 
-/// Returns false if `query` has no alias, no comparison of levels and no check for errors. Otherwise other processes must
+/// Returns false if `query` has no alias, no comparison in a search and no check for errors. Otherwise other processes must
 /// get its canonical text.
 pub fn may_have_alias(query: &str) -> bool {
     // A string may have the sign as an escape.
     let signs = ["<", ">", r"\x3", r"\u003", r"\U0000003", r"\07"];
-    let may_compare_levels = query.contains("search") && signs.iter().any(|sign| query.contains(sign));
-    may_compare_levels || query.contains(ERROR_NAME) || ALIASES.iter().any(|(name, _)| query.contains(name))
+    let may_compare = query.contains("search") && signs.iter().any(|sign| query.contains(sign));
+    may_compare || query.contains(ERROR_NAME) || ALIASES.iter().any(|(name, _)| query.contains(name))
 }
 
 impl LogExpr {
     /// Returns the first name of an alias in the label filters of a [stored query](crate::parse_stored), or the like in a search.
     pub fn literal_alias(&self) -> Option<&'static str> {
-        let compares_levels =
-            |stage: &Stage| matches!(stage, Stage::Search(it) if super::search::expand_levels(&it.text) != it.text);
-        if self.stages.iter().any(compares_levels) {
-            return Some("a comparison of levels");
+        let is_expanded = |stage: &Stage| matches!(stage, Stage::Search(it) if super::search::expand_comparisons(&it.text) != it.text);
+        if self.stages.iter().any(is_expanded) {
+            return Some("a comparison of levels or with a limit in quotes");
         }
         let filters = self.stages.iter().filter_map(|stage| match stage {
             Stage::LabelFilter(filter) => Some(filter),

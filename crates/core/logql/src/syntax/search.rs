@@ -64,35 +64,35 @@ impl Search {
 }
 
 /// Replaces each comparison of levels in a search by the list of the spellings that it stands for: `level:>=critical` by
-/// `level:(critical OR crit OR …)`. Other processes get only the list.
-pub(crate) fn expand_levels(text: &str) -> Cow<'_, str> {
+/// `level:(critical OR crit OR …)`. A limit in quotes, as in `status:>="500"`, loses them. Other processes get only the result.
+pub(crate) fn expand_comparisons(text: &str) -> Cow<'_, str> {
     if text.len() > TEXT_BYTES_MAX || !text.contains(['<', '>']) {
         return text.into();
     }
     let balanced;
     let mut lexer = Lexer::run(text, true);
-    if !lexer.level_lists.is_empty() && !lexer.groups.is_empty() {
+    if !lexer.expansions.is_empty() && !lexer.groups.is_empty() {
         balanced = without_open_groups(&lexer);
         lexer = Lexer::run(&balanced, true);
     }
-    if lexer.level_lists.is_empty() || !lexer.groups.is_empty() {
+    if lexer.expansions.is_empty() || !lexer.groups.is_empty() {
         return text.into();
     }
     let mut expanded = lexer.text.to_owned();
-    for (place, list) in lexer.level_lists.into_iter().rev() {
-        expanded.replace_range(place, &list);
+    for (place, expansion) in lexer.expansions.into_iter().rev() {
+        expanded.replace_range(place, &expansion);
     }
     expanded.into()
 }
 
-/// An unclosed parenthesis makes all parentheses text, also those of a list. So this closes a group that begins with a
-/// comparison of levels. Any other unclosed parenthesis gets a wildcard before it, which makes it part of a word.
+/// An unclosed parenthesis makes all parentheses text, also those of a list. So this closes a group that begins with an
+/// expanded comparison. Any other unclosed parenthesis gets a wildcard before it, which makes it part of a word.
 fn without_open_groups(lexer: &Lexer<'_>) -> String {
     let text = lexer.text;
     let is_one_word = |start: usize, end: usize| start < end && !text[start..end].contains(char::is_whitespace);
     let (mut balanced, mut copied, mut ends) = (String::new(), 0, String::new());
     for &Group { start, .. } in &lexer.groups {
-        if lexer.level_lists.iter().any(|(place, _)| is_one_word(start, place.start)) {
+        if lexer.expansions.iter().any(|(place, _)| is_one_word(start, place.start)) {
             ends.push_str(" )");
         } else if balanced.is_empty() || !is_one_word(copied, start) {
             balanced.extend([&text[copied..start], "*"]);
@@ -102,9 +102,19 @@ fn without_open_groups(lexer: &Lexer<'_>) -> String {
     balanced + &text[copied..] + &ends
 }
 
-/// Returns the list for a comparison such as `>=warn`.
-fn level_list(text: &str) -> Option<String> {
-    let (op, limit) = COMPARISONS.into_iter().find_map(|op| Some((op, text.strip_prefix(op.symbol())?)))?;
+/// Returns the replacement of a comparison such as `>=warn` or `>="500"`.
+fn expansion(text: &str) -> Option<String> {
+    let (op, limit) = split_operator(text)?;
+    let Some(limit) = limit.strip_circumfix('"', '"') else { return level_list(op, limit) };
+    let unquoted = format!("{}{limit}", op.symbol());
+    level_list(op, limit).or_else(|| comparison(&unquoted).map(|_| unquoted))
+}
+
+fn split_operator(text: &str) -> Option<(CompareOp, &str)> {
+    COMPARISONS.into_iter().find_map(|op| Some((op, text.strip_prefix(op.symbol())?)))
+}
+
+fn level_list(op: CompareOp, limit: &str) -> Option<String> {
     let limit = level::rank(limit)?;
     let passes = |rank: u8| match op {
         CompareOp::Gt => rank > limit,
@@ -175,14 +185,14 @@ struct Lexer<'a> {
     has_groups: bool,
     groups: Vec<Group<'a>>,
     tokens: Vec<Token>,
-    /// The place of each comparison of levels, and its list.
-    level_lists: Vec<(Range<usize>, String)>,
+    /// The place of each comparison that is expanded, and its replacement.
+    expansions: Vec<(Range<usize>, String)>,
 }
 
 impl<'a> Lexer<'a> {
     fn run(text: &'a str, has_groups: bool) -> Self {
-        let (groups, tokens, level_lists) = Default::default();
-        let mut lexer = Self { text, rest: text.trim_start(), has_groups, groups, tokens, level_lists };
+        let (groups, tokens, expansions) = Default::default();
+        let mut lexer = Self { text, rest: text.trim_start(), has_groups, groups, tokens, expansions };
         while !lexer.rest.is_empty() && lexer.tokens.len() <= TOKENS_MAX {
             let token = lexer.token();
             lexer.tokens.push(token);
@@ -230,7 +240,7 @@ impl<'a> Lexer<'a> {
         let (value, rest) = value.split_at(len);
         self.rest = rest;
         if field.is_some() {
-            self.level_lists.extend(level_list(value).map(|list| (start..start + len, list)));
+            self.expansions.extend(expansion(value).map(|text| (start..start + len, text)));
         }
         match (["AND", "OR", "NOT"].into_iter().find(|operator| own_field.is_none() && *operator == value), field) {
             (Some(operator), _) => Token::Operator(operator),
@@ -308,7 +318,7 @@ fn field_test(text: SearchText, is_exact: bool) -> FieldTest {
 
 /// Parses `>500`, `<=1.5s` or `>10KB`.
 fn comparison(text: &str) -> Option<FieldTest> {
-    let (op, limit) = COMPARISONS.into_iter().find_map(|op| Some((op, text.strip_prefix(op.symbol())?)))?;
+    let (op, limit) = split_operator(text)?;
     let number = limit.parse::<f64>().ok().filter(|number| number.is_finite()).map(|n| (Unit::Number, n));
     let seconds = || duration::read_go(limit).ok().map(|ns| (Unit::Duration, duration::seconds(ns)));
     let size = || bytes::read(limit).ok().map(|bytes| (Unit::Bytes, bytes as f64));
@@ -397,9 +407,10 @@ mod tests {
             ("(a OR level:>error) (", "(a OR level:$) *("),
             ("a (level:>error OR b", "a (level:$ OR b )"),
             ("level:(>error (b", "level:($ *(b )"),
+            (r#"log.level:>="fatal" (a:>"500" OR b:<="1.5s")"#, "log.level:$ (a:>500 OR b:<=1.5s)"),
             ("level:<dbg", "level:(trace OR trc OR trce OR verbose OR vrb OR finer OR finest)"),
         ] {
-            assert_eq!(expand_levels(text), expect.replace('$', WORST));
+            assert_eq!(expand_comparisons(text), expect.replace('$', WORST));
         }
         for same in [
             "level:>=40",
@@ -409,14 +420,16 @@ mod tests {
             "level:=>warn",
             "\"level:>warn\"",
             "(a level:>5",
+            "a:>\"b\"",
+            "a:>\"5",
         ] {
-            assert_eq!(expand_levels(same), same);
+            assert_eq!(expand_comparisons(same), same);
         }
     }
 
     #[test]
     fn an_unclosed_parenthesis_stays_in_its_word_beside_a_list() {
-        let search = Search::parse(&expand_levels("b) lvl:<debug (a")).unwrap();
+        let search = Search::parse(&expand_comparisons("b) lvl:<debug (a")).unwrap();
         let [first, SearchTerm::Any(list), last] = search.conditions() else { panic!("{search:?}") };
         assert_eq!([first, &list[0], last].map(shown), ["b)", "lvl has trace", "*(a"]);
     }
@@ -445,9 +458,9 @@ mod tests {
 
         /// Queriers parse the text that the frontend has expanded.
         #[test]
-        fn levels_are_expanded_once(text in r#"([é"()* -]|a:|<debug|OR){0,14}"#) {
-            let expanded = expand_levels(&text);
-            prop_assert_eq!(expand_levels(&expanded), &*expanded);
+        fn levels_are_expanded_once(text in r#"([é"()* -]|a:|<debug|<"5"|OR){0,14}"#) {
+            let expanded = expand_comparisons(&text);
+            prop_assert_eq!(expand_comparisons(&expanded), &*expanded);
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::syntax::{
     alias::{ALL_FIELDS, Alias, Aliases, CONTEXT, DISTINCT, FIELDS, IN, SEARCH},
     ast::{Extraction, LabelFilter, Search, Stage},
     lexer::{RangeUnit, tokens},
-    search::expand_levels,
+    search::expand_comparisons,
 };
 
 /// Values of the metadata `__context__` in results. Grafana filters by them after a click on that field.
@@ -25,9 +25,9 @@ impl Parser {
         (alias.name != CONTEXT || !has_mark).then_some(alias)
     }
 
-    /// Parses the text of a `search` stage. Its comparisons of levels are expanded where aliases are.
+    /// Parses the text of a `search` stage. Its comparisons are expanded where aliases are.
     pub(super) fn search(&self, text: &str) -> Parsed<Stage> {
-        let text = if self.aliases == Aliases::Literal { text.into() } else { expand_levels(text) };
+        let text = if self.aliases == Aliases::Literal { text.into() } else { expand_comparisons(text) };
         Ok(Stage::Search(Search::parse(&text)?))
     }
 
