@@ -23,6 +23,8 @@ pub struct Presence {
     pub is_whole: bool,
     /// Whether a delete request may cover rows of it, or only its rows can tell which of them have expired.
     pub may_be_hidden: bool,
+    /// Whether its first rows have expired.
+    pub has_expired: bool,
     /// Whether the values of its demoted labels must be read.
     pub needs_labels: bool,
     /// Their estimated size. It includes copies, and the rows that would have to be asked.
@@ -30,6 +32,12 @@ pub struct Presence {
 }
 
 impl Presence {
+    /// Whether only hidden rows may have put it on the list. A stream whose rows in the scope are all hidden still
+    /// overlaps the visible times if it goes on after the scope.
+    pub fn is_doubtful(&self) -> bool {
+        self.is_listed && !self.is_certain && (self.may_be_hidden || self.has_expired)
+    }
+
     /// Returns the position of `stream` in a result of [`presence`].
     ///
     /// # Panics
@@ -52,6 +60,8 @@ pub fn presence(
     restores: &dyn Fn(&Labels) -> bool,
 ) -> Vec<Presence> {
     let need = Need::Sizes { exact_bytes: true, restores };
+    // A scope begins after the times that have expired in all streams, so no piece has those.
+    let earliest = visible.earliest();
     let mut all = Vec::with_capacity(scope.streams.len());
     all.extend(scope.streams.iter().map(|stream| Presence { stream, ..Presence::default() }));
     for Piece { slice, action } in plan(table, scope, visible, None, need) {
@@ -71,6 +81,7 @@ pub fn presence(
             let at = Presence::position(&all, stream.number);
             let presence = &mut all[at];
             presence.may_be_hidden |= reason == Reason::DeleteRequest || action.asks_rows();
+            presence.has_expired |= matches!(action, Action::Skip(Reason::Retention)) || stream.tmin < earliest;
             if action.reads_pages() {
                 let may_expire = matches!(reason, Reason::Retention | Reason::ManyRules) && stream.has_demoted();
                 presence.is_listed = true;

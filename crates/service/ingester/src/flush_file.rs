@@ -4,6 +4,7 @@
 //! local disk, or in memory if the disk is full.
 
 use std::{
+    collections::HashMap,
     io::{self, BufWriter, Write},
     ops::Range,
     path::{Path, PathBuf},
@@ -17,8 +18,8 @@ use skald_disk::{Disk, DiskFile};
 use skald_logql::demoted::is_altered;
 use skald_model::{Labels, LogPosition, RowSums, Rows, TimeSet, Timestamp};
 use skald_segment::{
-    Columns, CommitInfo, Directory, PageRead, RowSource, SectionIndex, SegmentError, Stream, StreamMeta, WriteError,
-    plan_read,
+    Columns, CommitInfo, Directory, LineSelection, MetadataSelection, PageRead, RowSource, SectionIndex, SegmentError,
+    Stream, StreamMeta, WriteError, plan_read,
 };
 
 use crate::encoding::{Encoding, SectionInput, slice};
@@ -166,14 +167,28 @@ impl FlushFile {
 
     /// Streams of `tenant` that have rows in `from..to`.
     pub(crate) fn streams(&self, tenant: &str, from: Timestamp, to: Timestamp) -> Result<Vec<StreamMeta>, FileError> {
-        let indexes = self.indexes(tenant, from, to)?;
+        const TIMES: Columns =
+            Columns { lines: LineSelection::None, metadata: MetadataSelection::None, arrivals: false };
         let overlaps = |s: &Stream<'_>| s.tmax >= from && (s.tmin < to || to == Timestamp::MAX);
-        Ok(indexes
-            .iter()
-            .flat_map(|index| index.streams().iter())
-            .filter(overlaps)
-            .map(|stream| stream.to_meta())
-            .collect())
+        let mut found = Vec::new();
+        for index in self.indexes(tenant, from, to)? {
+            // A stream that begins before the range and ends after it may have no row within.
+            let mut spanning = HashMap::new();
+            for stream in index.streams().iter().filter(overlaps).map(|stream| stream.to_meta()) {
+                if stream.tmin < from && stream.tmax >= to {
+                    spanning.insert(stream.labels.clone(), stream);
+                } else {
+                    found.push(stream);
+                }
+            }
+            if spanning.is_empty() {
+                continue;
+            }
+            for page in plan_read(&index, &|labels| spanning.contains_key(labels), from, to, &TIMES).pages {
+                found.extend(self.decode(&page)?.streams().filter_map(|(labels, _)| spanning.remove(labels)));
+            }
+        }
+        Ok(found)
     }
 
     /// Rows in `from..to` of the streams that `matches` accepts, as one source per section.
@@ -222,6 +237,12 @@ impl FlushFile {
         sections.map(|entry| Ok(SectionIndex::decode(entry, &self.read(&entry.index)?)?)).collect()
     }
 
+    /// Reads the rows of a page. Blocking.
+    fn decode(&self, page: &PageRead) -> Result<Rows, FileError> {
+        let fetched = page.ranges.iter().map(|range| self.read(range)).collect::<io::Result<Vec<_>>>()?;
+        Ok(page.decode(&fetched)?)
+    }
+
     /// Reads a range of the object. Blocking.
     pub(crate) fn read(&self, range: &Range<u64>) -> io::Result<Bytes> {
         match &self.body {
@@ -268,8 +289,6 @@ impl RowSource for Pages {
     type Error = FileError;
 
     fn next(&mut self) -> Result<Option<Rows>, FileError> {
-        let Some(page) = self.pages.next() else { return Ok(None) };
-        let fetched = page.ranges.iter().map(|r| self.file.read(r)).collect::<io::Result<Vec<_>>>()?;
-        Ok(Some(page.decode(&fetched)?))
+        self.pages.next().map(|page| self.file.decode(&page)).transpose()
     }
 }

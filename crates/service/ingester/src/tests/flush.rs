@@ -237,6 +237,13 @@ async fn pushes_succeed_and_memory_is_freed_while_the_bucket_is_down() {
     assert_eq!(newest.iter().map(|r| r.1).collect::<BTreeSet<_>>(), (24..=30).collect());
     let streams = ingester.streams(selection("{}", 0, 100)).await.unwrap();
     assert_eq!(streams.streams.iter().map(|s| s.rows).collect::<Vec<_>>(), [10, 10, 10]);
+    // In the first file, `app1` has the times 1 and 4, and `app2` has 2 and 5.
+    for (from, to, expect) in [(2, 4, "app0 app2"), (3, 4, "app0"), (3, 5, "app0 app1")] {
+        let labels = Some(pb::LabelsRequest { name: "app".to_owned(), seen_from_ns: 0 });
+        let values = ingester.streams(pb::Selection { labels, ..selection("{}", from, to) }).await.unwrap().labels;
+        let streams = ingester.streams(selection("{}", from, to)).await.unwrap().streams;
+        assert_eq!((values.join(" ").as_str(), streams.len()), (expect, values.len()), "{from}..{to}");
+    }
     let bounds = ingester.bounds(pb::BoundsRequest { tenant: "t".to_owned(), standby: None }).await.unwrap();
     assert_eq!((bounds.any, bounds.min_ns, bounds.max_ns), (true, 1, 30));
     world.store.reject_next(0);

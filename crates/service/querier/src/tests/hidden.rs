@@ -83,6 +83,39 @@ async fn expired_rows_are_hidden_exactly_at_the_limit() {
     assert!(outcome.rows_in_memory && outcome.stamps.unwrap().stamps.is_empty(), "answers there are not kept");
 }
 
+#[tokio::test]
+async fn a_row_after_the_range_does_not_list_a_stream_whose_rows_within_have_expired() {
+    let at = |minute: i64| WINDOW + minute * 60 * SECOND;
+    let rule = StreamRetention { selector: r#"{app=~".+"}"#.into(), priority: 1, period: Period::minutes(30) };
+    let by_rule = Limits { retention_period: Period::days(1), retention_stream: vec![rule], ..Limits::default() };
+    let by_default = Limits { retention_period: Period::minutes(30), ..Limits::default() };
+    for (location, is_demoted) in [
+        (Location::Folded, false),
+        (Location::Folded, true),
+        (Location::Flushed(0), false),
+        (Location::Memory(0), false),
+    ] {
+        let row = |(arrival, (app, minute)): (usize, (&str, i64))| {
+            let mut row = fakes::row(app, at(minute), arrival as u64, "line");
+            row.labels = vec![("pod", "p".to_owned())];
+            row.demoted = Vec::from_iter(is_demoted.then_some("pod"));
+            (row, vec![location])
+        };
+        let minutes = [("expired", 10), ("expired", 45), ("kept", 10), ("kept", 30), ("kept", 45)];
+        let world = World::new(&Vec::from_iter(minutes.into_iter().enumerate().map(row))).await;
+        for limits in [&by_rule, &by_default] {
+            let storage = Storage { retention: Retention::new(limits).unwrap(), ..storage(&world) };
+            let attempt = attempt_with(storage, Timestamp(at(50)), 2);
+            let all = pb::Selection { matchers: "{}".into(), from_ns: at(0), to_ns: at(40), ..Default::default() };
+            let streams = exec::streams(&attempt, &all.clone().into()).await.unwrap().streams;
+            let apps = Vec::from_iter(streams.iter().map(|stream| fakes::app_of(&stream.labels)));
+            let labels = Some(pb::LabelsRequest { name: "app".into(), seen_from_ns: 0 });
+            let values = exec::streams(&attempt, &pb::Selection { labels, ..all }.into()).await.unwrap().labels;
+            assert_eq!([apps, values], [["kept"]; 2], "{location:?} {is_demoted} {:?}", limits.retention_period);
+        }
+    }
+}
+
 /// Returns the values of `app`, after checking that the list of streams has the same.
 async fn listed_apps(world: &World) -> Vec<String> {
     let all = pb::Selection { matchers: "{}".into(), from_ns: ALL.start, to_ns: ALL.end, ..Default::default() };

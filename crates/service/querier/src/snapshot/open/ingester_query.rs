@@ -223,7 +223,7 @@ impl IngesterQuery for FirstRows {
 pub(crate) struct StreamList {
     pub(crate) listing: Listing,
     /// The requested range, including expired times.
-    range: TimeRange,
+    pub(crate) range: TimeRange,
     /// Streams with a row from this time on are visible whatever their labels, so these suffice.
     visible_since: Timestamp,
 }

@@ -1,7 +1,7 @@
 //! Lists the streams of a snapshot with their rows and bytes, for labels, series and the size check of queries.
 //!
-//! Summaries, sections and ingesters are all listed by the [`Presence`] of their streams. The set of streams is exact,
-//! while rows and bytes are estimates, as in Loki.
+//! Summaries, sections and ingesters are all listed by the [`Presence`] of their streams. As in Loki, rows and bytes are
+//! estimates, and a section also lists a stream that has rows before and after the range, and none within.
 //!
 //! - `found`: the result.
 //! - `restored`: reads demoted labels from rows. Where they are not read, they are left out.
@@ -105,7 +105,7 @@ impl Snapshot<StreamList> {
             });
             let (mut listed, sources, unread) = job.await?;
             listed = restored::read(&self.context, listed, unread).await?;
-            let sources = Box::pin(emptied::remove(&self.context, sources)).await?;
+            let sources = Box::pin(emptied::remove(&self.context, self.query.range, sources)).await?;
             let job = self.context.compute(move |_, time_slice| {
                 for Source { table, replica, presences } in sources {
                     time_slice.check()?;

@@ -22,9 +22,14 @@ use crate::{
     },
 };
 
-/// Returns `sources` without the streams that delete requests or retention have emptied.
-pub(super) async fn remove(context: &Arc<ReadContext>, sources: Vec<Source>) -> Result<Vec<Source>, Failure> {
-    if context.visible().shows_all(context.scope.range) {
+/// Returns `sources` without the streams that delete requests or retention have emptied in the `requested` range, which
+/// includes the expired times before the scope.
+pub(super) async fn remove(
+    context: &Arc<ReadContext>,
+    requested: TimeRange,
+    sources: Vec<Source>,
+) -> Result<Vec<Source>, Failure> {
+    if context.visible().shows_all(requested) {
         return Ok(sources);
     }
     let job = context.compute(move |context, _| {
@@ -53,7 +58,7 @@ pub(super) async fn remove(context: &Arc<ReadContext>, sources: Vec<Source>) -> 
 fn doubtful(sources: &[Source]) -> HashMap<Labels, TimeRange> {
     let mut doubtful: HashMap<Labels, TimeRange> = HashMap::new();
     for (stream, presence) in listed(sources) {
-        if presence.may_be_hidden && !presence.is_certain && !stream.has_demoted() {
+        if presence.is_doubtful() && !stream.has_demoted() {
             let times = doubtful.entry(stream.labels()).or_insert(stream.times());
             *times = hull([*times, stream.times()]);
         }

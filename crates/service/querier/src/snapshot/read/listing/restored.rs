@@ -41,11 +41,11 @@ pub(super) fn plan(
         let SectionSlice { section, slice: scope, .. } = selected;
         let mut presences = presence(&**section, scope, &visible, &restores);
         if demoted_rows > 0 {
-            // Only the rows tell which of the original streams a delete request has emptied.
+            // Only the rows tell which of the original streams a delete request or retention has emptied.
             for presence in &mut presences {
                 let stream = section.index.streams().get(presence.stream);
-                presence.needs_labels |=
-                    presence.may_be_hidden && demoted_rows <= OPTIONAL_ROWS_MAX && stream.has_demoted();
+                let may_be_emptied = presence.may_be_hidden || presence.is_doubtful();
+                presence.needs_labels |= may_be_emptied && demoted_rows <= OPTIONAL_ROWS_MAX && stream.has_demoted();
             }
             let unlabelled = presences.iter().filter(|presence| presence.needs_labels);
             let restored = scope.of(unlabelled.map(|presence| presence.stream).collect());
