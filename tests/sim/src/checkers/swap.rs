@@ -17,8 +17,16 @@ use crate::{
     rows::{self, Row, Section},
 };
 
-/// Compares the rows that `next` consumed or removed since `base` with the rows that it added.
-pub(super) fn check(next: &Content, base: &Content, objects: &mut Objects, now_ms: i64, violations: &mut Violations) {
+/// Compares the rows that `next` consumed or removed since `base` with the rows that it added. `counted` has the rows that a
+/// delete request has removed and counted while another section still had a duplicate.
+pub(super) fn check(
+    next: &Content,
+    base: &Content,
+    objects: &mut Objects,
+    counted: &mut HashSet<u64>,
+    now_ms: i64,
+    violations: &mut Violations,
+) {
     let generation = next.root().generation;
     let location = |entry: &Entry| (entry.object.clone(), entry.section.data.start);
     let before: HashSet<_> = base.entries().map(location).collect();
@@ -61,10 +69,15 @@ pub(super) fn check(next: &Content, base: &Content, objects: &mut Objects, now_m
     removed_rows.retain(|id, _| !new.contains(id));
     if !removed_rows.is_empty() {
         // Duplicates of rows in other sections may be dropped.
+        let mut duplicates = Vec::new();
         for entry in next.entries() {
-            section(objects, entry).rows.iter().for_each(|row| _ = removed_rows.remove(&row.id));
+            duplicates.extend(section(objects, entry).rows.iter().filter_map(|row| removed_rows.remove(&row.id)));
         }
-        check_dropped(next, base, removed_rows.into_values(), now_ms, violations);
+        let surplus = check_dropped(next, base, removed_rows.into_values(), counted, now_ms, violations);
+        duplicates.retain(|row| !is_expired(row, now_ms) && is_deleted_in(base, row, now_ms));
+        if surplus >= duplicates.len() as u64 {
+            counted.extend(duplicates.iter().map(|row| row.id));
+        }
     }
 }
 
@@ -85,22 +98,24 @@ pub(super) fn copied(next: &Content, base: &Content, objects: &Objects) -> usize
 }
 
 /// Checks the rows that are in `base` but not in `next`. Each must have expired or been deleted, and the delete
-/// requests must count the deleted ones.
+/// requests must count the deleted ones. Returns how many further rows they count.
 fn check_dropped(
     next: &Content,
     base: &Content,
     removed_rows: impl Iterator<Item = Row>,
+    counted: &HashSet<u64>,
     now_ms: i64,
     violations: &mut Violations,
-) {
+) -> u64 {
     let generation = next.root().generation;
     let requests = &base.root().deletes;
     let mut deleted = 0;
-    for row in removed_rows.filter(|row| !removal::is_expired(row, now_ms * 1_000_000)) {
-        if !requests.iter().any(|request| is_deleted(&row, request, now_ms)) {
+    for row in removed_rows.filter(|row| !is_expired(row, now_ms)) {
+        if !is_deleted_in(base, &row, now_ms) {
             violations.add("SwapIsAtomic", || format!("root {generation} loses {row:?}"));
         }
-        deleted += 1;
+        // A merge drops a late row that its run has already. A request may meanwhile have removed the row from that run.
+        deleted += u64::from(!counted.contains(&row.id));
     }
     let removed = |requests: &[DeleteRequest]| requests.iter().map(|request| request.rows).sum::<u64>();
     let recorded = removed(&next.root().deletes) - removed(requests).min(removed(&next.root().deletes));
@@ -109,6 +124,15 @@ fn check_dropped(
             format!("root {generation} removes {deleted} rows by request and notes {recorded}")
         });
     }
+    recorded.saturating_sub(deleted)
+}
+
+fn is_expired(row: &Row, now_ms: i64) -> bool {
+    removal::is_expired(row, now_ms * 1_000_000)
+}
+
+fn is_deleted_in(content: &Content, row: &Row, now_ms: i64) -> bool {
+    content.root().deletes.iter().any(|request| is_deleted(row, request, now_ms))
 }
 
 /// Checks that the sections of each of the `runs` share no row.

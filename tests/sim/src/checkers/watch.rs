@@ -18,6 +18,8 @@ pub(crate) struct Watch {
     roots: Roots,
     live: Live,
     fence: Fence,
+    /// See [`swap::check`].
+    counted: HashSet<u64>,
     /// LISTs of the ledger of delete requests. They follow changes of the requests, which are no steady state.
     pub(crate) ledger_lists: u64,
     /// Sections that merges have copied.
@@ -129,7 +131,7 @@ impl Watch {
         let base = self.roots.newest().clone();
         let Some(content) = self.content(root, &base) else { return };
         self.live.rooted(&content, &self.objects, &mut self.violations);
-        swap::check(&content, &base, &mut self.objects, now_ms, &mut self.violations);
+        swap::check(&content, &base, &mut self.objects, &mut self.counted, now_ms, &mut self.violations);
         self.copied += swap::copied(&content, &base, &self.objects);
         self.roots.push(Arc::new(content), now_ms);
     }
