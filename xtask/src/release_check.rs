@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The commit of the last release.
-const LAST_RELEASE: &str = "53920e3d";
+const LAST_RELEASE: &str = "c656fa6b";
 
 /// With these words, a section of the changelog rules out the way back.
 const NO_WAY_BACK: &str = "Going back is not possible";
