@@ -18,7 +18,7 @@ use crate::{
     flush::{flush, flusher},
     ingester::Phase,
     member, reader,
-    removal::{EXPIRY_MAX, held_periods},
+    removal::EXPIRY_MAX,
     rows::{Selector, TENANTS},
     settings::{COMPACTORS, GATEWAYS, GRACE, INGESTERS},
     startup, unfenced_gc,
@@ -87,7 +87,9 @@ pub fn run(seed: u64, variant: Variant, verbose: bool) -> (Summary, Violations) 
 async fn history(seed: u64, variant: Variant, verbose: bool) -> (Summary, Violations) {
     let world = World::new(seed, variant, verbose);
     let faultless = Catalog::new(world.metered.clone(), 0);
-    faultless.store_period_record(&held_periods(&world.limits)).await.expect("a bucket in memory takes it");
+    // A history is too short for the first day of a cluster to pass.
+    let record = skald_retention::RetentionRecord::settled(&skald_retention::Configured::new(&world.limits, 0));
+    faultless.store_retention_record(&record.encode()).await.expect("a bucket in memory takes it");
     for i in 0..INGESTERS {
         spawn_local({
             let world = world.clone();

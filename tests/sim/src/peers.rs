@@ -61,4 +61,12 @@ impl CompactorApi for Client {
     async fn run_share(&self, request: pb::RunShareRequest) -> Result<pb::RunShareResponse, RpcError> {
         self.reach()?.run_share(request).await
     }
+
+    async fn pending_retention(&self) -> Result<Vec<pb::PendingChange>, RpcError> {
+        self.reach()?.pending_retention().await
+    }
+
+    async fn apply_retention(&self, request: pb::ApplyRetentionRequest) -> Result<(), RpcError> {
+        self.reach()?.apply_retention(request).await
+    }
 }

@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use skald_catalog::PeriodRecord;
 use skald_limits::{Limits, LimitsTable, Period, StreamRetention};
 use skald_model::TenantId;
 
@@ -45,14 +44,6 @@ pub(crate) fn limits(tenant: usize, less_s: u64) -> Limits {
 pub(crate) fn limits_table(less_s: u64) -> LimitsTable {
     let id = |tenant: usize| TenantId::new(TENANTS[tenant]).expect("the names are valid");
     LimitsTable::with_tenants(Limits::default(), (0..TENANTS.len()).map(|tenant| (id(tenant), limits(tenant, less_s))))
-}
-
-/// The record of a cluster in which the periods of `table` have held. A history is too short for that.
-pub(crate) fn held_periods(table: &LimitsTable) -> PeriodRecord {
-    let held = |limits: &Limits| (limits.retention_period.0, Duration::ZERO, Duration::ZERO);
-    let expiring = table.tenants().filter(|(_, limits)| !limits.retention_period.is_zero());
-    let tenants = expiring.map(|(tenant, limits)| (tenant.clone(), held(limits))).collect();
-    PeriodRecord { tenants, ..PeriodRecord::default() }
 }
 
 /// Whether `row` has expired at `now_ns`.

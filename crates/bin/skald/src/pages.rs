@@ -5,6 +5,7 @@ mod example;
 mod figures;
 mod gossip;
 mod overview;
+mod pending_retention;
 mod refusals;
 mod tenants;
 

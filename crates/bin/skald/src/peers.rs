@@ -23,6 +23,7 @@ pub(crate) struct Peers {
     pub(crate) ingester: OnceLock<Arc<dyn IngesterApi>>,
     pub(crate) gateway: OnceLock<Arc<dyn GatewayApi>>,
     pub(crate) usage: OnceLock<Arc<dyn UsageApi>>,
+    pub(crate) compactor: OnceLock<Arc<dyn CompactorApi>>,
     pub(crate) scheduler: OnceLock<Arc<dyn SchedulerApi>>,
 }
 
@@ -41,6 +42,7 @@ impl Peers {
             ingester: OnceLock::new(),
             gateway: OnceLock::new(),
             usage: OnceLock::new(),
+            compactor: OnceLock::new(),
             scheduler: OnceLock::new(),
         }
     }
@@ -71,10 +73,13 @@ impl Peers {
         Outliers::new(Gateways { ring, clients: self.gateways() }, ejected)
     }
 
-    /// Clients of other compactors.
+    /// Clients of compactors.
     pub(crate) fn compactors(self: &Arc<Self>) -> ClientFactory<dyn CompactorApi> {
         let this = Arc::clone(self);
-        Arc::new(move |member| Arc::new(CompactorGrpc::with_outgoing(this.channel(member), propagate_request)))
+        Arc::new(move |member| match this.compactor.get() {
+            Some(own) if this.is_own(member) => Arc::clone(own),
+            _ => Arc::new(CompactorGrpc::with_outgoing(this.channel(member), propagate_request)),
+        })
     }
 
     /// Client of another distributor.

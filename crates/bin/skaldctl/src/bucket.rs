@@ -10,6 +10,7 @@ use skald_catalog::{Catalog, SHARD_ZERO};
 use skald_config::{Backend, Config, Program, StorageConfig, overrides};
 use skald_import::Destination;
 use skald_limits::LimitsTable;
+use skald_retention::RetentionRecord;
 use skald_runtime::{Clock, MonotonicClock};
 
 pub(crate) use object::Object;
@@ -90,8 +91,9 @@ pub(crate) async fn destination(store: Arc<dyn BlobStore>, config: &Config) -> a
         overrides::parse(&name, &text, config)?.0
     };
     let catalog = Catalog::new(store, SHARD_ZERO);
+    let record = catalog.retention_record().await?.and_then(|body| RetentionRecord::decode(&body));
     Ok(Destination {
-        periods: catalog.period_record().await?,
+        retention_record: record.unwrap_or_default(),
         catalog,
         ingesters: None,
         limits,

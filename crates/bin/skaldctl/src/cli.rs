@@ -145,7 +145,7 @@ pub(crate) enum Command {
     Copy(CopyArgs),
     /// Show the members of a ring
     Ring(RingArgs),
-    /// Preview the effect of retention periods
+    /// Preview the effect of retention, or apply a pending change now
     #[command(subcommand)]
     Retention(RetentionCommand),
     /// Check whether a process is ready; exits with 0 or 1, for health checks and scripts
@@ -263,6 +263,15 @@ pub(crate) struct RingArgs {
 pub(crate) enum RetentionCommand {
     /// Show how much data retention would remove from each tenant, without changing anything; needs a compactor
     Preview(RetentionPreviewArgs),
+    /// Remove the lines that pending changes of retention hide, without waiting a day; needs a compactor
+    Apply(RetentionApplyArgs),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RetentionApplyArgs {
+    /// IDs of the changes, from `retention preview`
+    #[arg(required = true, value_name = "CHANGE")]
+    pub(crate) changes: Vec<String>,
 }
 
 #[derive(Debug, Args)]

@@ -102,6 +102,7 @@ async fn dispatch(cli: Cli, session: Session) -> anyhow::Result<()> {
         Command::TryRules(args) => try_rules::run(&session, cli.global.server.org_id().as_deref(), &args),
         Command::Ring(args) => ring::run(&session, &args).await,
         Command::Retention(RetentionCommand::Preview(args)) => retention::preview(&session, &args).await,
+        Command::Retention(RetentionCommand::Apply(args)) => retention::apply(&session, &args).await,
         Command::Ready(args) => ready::run(&session, &args).await,
         Command::Rules(command) => rules::run(&session, &command).await,
         Command::Bucket(BucketCommand::Verify(args)) => bucket::verify(&session, &args).await,

@@ -177,11 +177,12 @@ pub struct Limits {
 
     // --- retention; takes effect only while compactor.retention_enabled is true
     /// Default `0s`. Lines older than this are hidden from queries, and later removed from the bucket. This needs
-    /// `compactor.retention_enabled`. `0s` keeps lines forever. A period below a day gets a warning, and removes lines
-    /// only [after 24 hours of running](retention-and-deletes.md#a-period-below-a-day).
+    /// `compactor.retention_enabled`. `0s` keeps lines forever. A period below a day gets a warning. A shorter period removes
+    /// lines only [a day after the change](retention-and-deletes.md#undo-a-mistake).
     pub retention_period: Period,
     /// Default none. These rules give some lines a period other than `retention_period`. A rule tests the labels of a
-    /// stream, or else a line's [level and structured metadata](retention-and-deletes.md#by-level-or-metadata).
+    /// stream, or else a line's [level and structured metadata](retention-and-deletes.md#by-level-or-metadata). Where
+    /// none of a tenant's own rules matches, a common rule can still lengthen its period, unless its list is `[]`.
     pub retention_stream: Vec<StreamRetention>,
     /// Default `0`. When the tenant's stored, compressed lines exceed this size, the oldest are hidden and removed. This
     /// needs `compactor.retention_enabled`. `0` sets no limit.

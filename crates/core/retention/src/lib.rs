@@ -6,7 +6,9 @@
 //! - [`Deletion`]: the rows that one delete request covers. [`Deletions`] share their work.
 //! - [`Visible`]: both at one moment. [`Visible::hiding`] decides for a stream whether none of its rows are hidden, all,
 //!   or only the rows can tell. Queries, live tails and compactors all ask it.
-//! - [`HeldPeriod`]: the period by which rows may be removed, from settings that may be mistyped.
+//! - [`RuleSet`]: a tenant's retention settings. [`StreamRules`] adds the rules that the tenant inherits.
+//! - [`History`]: the rule sets by which rows may be removed, since any change may be a mistake. The
+//!   [`RetentionRecord`] has those of a cluster.
 //! - [`TrustedTime`]: the moment by which rows may be removed, from the readings of a clock that may jump.
 //!
 //! Not here: clocks, the source of limits, and stored objects.
@@ -14,8 +16,11 @@
 mod cost;
 mod deletion;
 mod deletions;
-mod held_period;
+mod history;
+mod inherit;
+mod record;
 mod request;
+mod rule_set;
 mod rules;
 mod trusted_time;
 mod visible;
@@ -23,8 +28,11 @@ mod visible;
 pub use cost::check_cost;
 pub use deletion::{Covered, Deletion, DeletionError};
 pub use deletions::Deletions;
-pub use held_period::{HeldPeriod, is_short};
+pub use history::{Cause, History, Moment, RETENTION_DELAY, Replaced};
+pub use inherit::StreamRules;
+pub use record::{Configured, RetentionRecord, Subject};
 pub use request::parse_request;
+pub use rule_set::RuleSet;
 pub use rules::{Keep, Retention, SelectorError};
 pub use trusted_time::{Reading, TrustedTime};
 pub use visible::{Hiding, Visible};

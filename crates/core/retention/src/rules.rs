@@ -6,6 +6,7 @@
 //! - For other names, the rules are evaluated with and without the value, and the longest period applies. So neither an
 //!   attribute that an application adds, nor a name that leaves the list, shortens a period.
 
+mod compiled;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -17,19 +18,12 @@ use std::{
 };
 
 use skald_limits::Limits;
-use skald_logql::{ParseError, parse_matchers};
-use skald_model::{DEMOTED_VALUE, Labels, MetadataColumns, Timestamp};
+use skald_logql::ParseError;
+use skald_model::{Labels, MetadataColumns, Timestamp};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use self::table::{Rule, Table};
-
-/// Part of the fingerprint. It must rise whenever the same rules give a row another period, because sections that were
-/// stored with the current fingerprint are dropped unread.
-const EVALUATION_VERSION: u64 = 1;
-
-/// Each unlisted name of a row's metadata that rules test doubles the evaluations. A row with more of them gets the
-/// longest period that any values could give it.
-const UNLISTED_VALUES_MAX: usize = 6;
+use self::compiled::{Compiled, own_value};
+use crate::RuleSet;
 
 /// A retention period. Ordered from shortest to forever.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -42,7 +36,7 @@ pub enum Keep {
 
 impl Keep {
     /// No period is shorter.
-    const SHORTEST: Self = Self::For(Duration::ZERO);
+    pub(crate) const SHORTEST: Self = Self::For(Duration::ZERO);
 
     /// `0` means for ever, as in limits.
     pub fn from_period(period: Duration) -> Self {
@@ -73,101 +67,74 @@ pub struct SelectorError {
 /// The retention rules of one tenant; clones share them.
 ///
 /// If several rules of `retention_stream` match a row, the highest priority wins, then the shortest period. If none
-/// matches, the tenant's `retention_period` applies.
+/// matches, the tenant's `retention_period` applies. The rules for removal also have earlier rule sets, and give a row
+/// the longest of their periods.
 #[derive(Clone, Debug)]
 pub struct Retention(Arc<Rules>);
 
 #[derive(Debug)]
 struct Rules {
-    table: Table,
-    /// Names of the labels that the rules test.
+    configured: Compiled,
+    earlier: Vec<Compiled>,
+    /// Names of the labels that any of them tests.
     names: BTreeSet<String>,
-    /// Those of them whose metadata takes the place of a missing label.
-    tested: BTreeSet<String>,
-    shortest: Keep,
-    longest: Keep,
-    shortest_by_metadata: Keep,
     fingerprint: u64,
 }
 
-impl Rules {
-    fn new(table: Table, names: BTreeSet<String>, tested: BTreeSet<String>, fingerprint: u64) -> Self {
-        let shortest = table.periods().fold(Keep::Forever, Keep::min);
-        let longest = table.periods().fold(Keep::SHORTEST, Keep::max);
-        let shortest_by_metadata = table.shortest_by_metadata(|name| tested.contains(name));
-        Self { table, names, tested, shortest, longest, shortest_by_metadata, fingerprint }
-    }
-
-    /// Returns whether metadata of this name can only lengthen the periods of the stream's rows.
-    fn only_lengthens(&self, stream: &Labels, name: &str) -> bool {
-        stream.get(name).is_none() && !self.tested.contains(name)
-    }
-
-    /// Returns the period of a row of `stream` that has these `values` for the labels that its rows decide.
-    fn of_row(&self, stream: &Labels, values: &[(&str, &[u8])]) -> Keep {
-        let of_row = |name: &str| values.iter().find(|(own, _)| *own == name).map_or(&[][..], |(_, value)| value);
-        let value = |name: &str| own_value(stream, name).unwrap_or_else(|| of_row(name));
-        let present = values.iter().filter(|(_, value)| !value.is_empty()).map(|(name, _)| *name);
-        let unlisted: Vec<&str> = present.filter(|name| self.only_lengthens(stream, name)).collect();
-        if unlisted.len() > UNLISTED_VALUES_MAX {
-            let periods = self.table.possible(|name| (!unlisted.contains(&name)).then(|| value(name)), Keep::SHORTEST);
-            return periods.into_iter().fold(Keep::SHORTEST, Keep::max);
-        }
-        // Each bit leaves out one value. With all or none of them, a second value could undo what the first has lengthened.
-        let without = |left_out: u32| {
-            let is_left_out =
-                |name: &str| unlisted.iter().position(|it| *it == name).is_some_and(|bit| (left_out >> bit) & 1 == 1);
-            self.table.decide(|name| if is_left_out(name) { &[] } else { value(name) })
-        };
-        (0..1 << unlisted.len()).map(without).fold(Keep::SHORTEST, Keep::max)
-    }
-}
-
-/// Returns the value of a stream's label, unless it is missing or demoted.
-fn own_value<'a>(stream: &'a Labels, name: &str) -> Option<&'a [u8]> {
-    stream.get(name).filter(|value| *value != DEMOTED_VALUE).map(str::as_bytes)
-}
-
 impl Retention {
-    /// Compiles the rules in `limits`, by which queries hide rows.
+    /// Compiles the rules in `limits`, by which queries hide rows. Whatever removes rows takes its rules from
+    /// [`History::for_removal`](crate::History::for_removal).
     ///
     /// # Errors
     /// The first selector that does not parse.
     pub fn new(limits: &Limits) -> Result<Self, SelectorError> {
-        Self::with_default(limits, Keep::from_period(limits.retention_period.0))
+        Self::of_rule_set(&RuleSet::of(limits))
     }
 
-    /// Like [`Retention::new`], with `default` in place of `retention_period`. Whatever removes rows takes it from
-    /// [`HeldPeriod::for_removal`](crate::HeldPeriod::for_removal).
-    ///
-    /// # Errors
-    /// The first selector that does not parse.
-    pub fn with_default(limits: &Limits, default: Keep) -> Result<Self, SelectorError> {
-        let mut fingerprint = xxh3_64_with_seed(format!("{default:?}").as_bytes(), EVALUATION_VERSION);
-        let mut rules = Vec::with_capacity(limits.retention_stream.len());
-        for (index, stream) in limits.retention_stream.iter().enumerate() {
-            let matchers = parse_matchers(&stream.selector).map_err(|source| SelectorError {
-                index,
-                selector: stream.selector.clone(),
-                source,
-            })?;
-            let keep = Keep::from_period(stream.period.0);
-            let text = format!("{}\n{}\n{keep:?}", stream.selector, stream.priority);
-            fingerprint = xxh3_64_with_seed(text.as_bytes(), fingerprint);
-            rules.push(Rule { matchers, priority: stream.priority, keep });
-        }
-        let names: BTreeSet<String> = rules.iter().flat_map(|rule| &rule.matchers).map(|it| it.name().into()).collect();
-        let tested: BTreeSet<String> =
-            names.iter().filter(|name| limits.demote_labels.tests_metadata(name)).cloned().collect();
-        for name in &tested {
-            fingerprint = xxh3_64_with_seed(name.as_bytes(), fingerprint);
-        }
-        Ok(Self(Arc::new(Rules::new(Table::new(default, rules), names, tested, fingerprint))))
+    pub(crate) fn of_rule_set(rules: &RuleSet) -> Result<Self, SelectorError> {
+        Self::with_earlier(rules, [], Keep::Forever)
+    }
+
+    /// Compiles rules that keep each row that `configured` keeps, and up to `age_max` each that one of `earlier` keeps.
+    pub(crate) fn with_earlier<'a>(
+        configured: &RuleSet,
+        earlier: impl IntoIterator<Item = &'a RuleSet>,
+        age_max: Keep,
+    ) -> Result<Self, SelectorError> {
+        // A selector that a later release rejects may have kept any row.
+        let compile = |rules| Compiled::new(rules, age_max).unwrap_or_else(|_| Compiled::uniform(age_max));
+        Ok(Self::of_parts(Compiled::new(configured, Keep::Forever)?, earlier.into_iter().map(compile).collect()))
     }
 
     /// Returns rules under which nothing expires.
     pub fn forever() -> Self {
-        Self(Arc::new(Rules::new(Table::new(Keep::Forever, Vec::new()), BTreeSet::new(), BTreeSet::new(), 0)))
+        Self::of_parts(Compiled::uniform(Keep::Forever), Vec::new())
+    }
+
+    fn of_parts(configured: Compiled, mut earlier: Vec<Compiled>) -> Self {
+        // Such as a rule set that differs only in its size. Without it, the stored classes stay valid.
+        earlier.retain(|rules| rules.fingerprint != configured.fingerprint);
+        let (mut names, mut fingerprint) = (configured.names.clone(), configured.fingerprint);
+        for rules in &earlier {
+            names.extend(rules.names.iter().cloned());
+            let text = format!("{}\n{:?}", rules.fingerprint, rules.longest);
+            fingerprint = xxh3_64_with_seed(text.as_bytes(), fingerprint);
+        }
+        Self(Arc::new(Rules { configured, earlier, names, fingerprint }))
+    }
+
+    fn sets(&self) -> impl Iterator<Item = &Compiled> {
+        [&self.0.configured].into_iter().chain(&self.0.earlier)
+    }
+
+    /// Returns the longest of the periods that the rule sets give.
+    fn longest_of(&self, period: impl Fn(&Compiled) -> Keep) -> Keep {
+        self.sets().map(period).fold(Keep::SHORTEST, Keep::max)
+    }
+
+    /// See [`RuleSet::shortened_period`].
+    pub(crate) fn shortened_period(&self, earlier: &Self) -> Option<Keep> {
+        self.0.configured.shortened_period(&earlier.0.configured)
     }
 
     /// Returns the longest period that a row of the stream `labels` may have.
@@ -177,7 +144,7 @@ impl Retention {
 
     /// Returns the period that Loki gives the stream, whose rules see no metadata.
     pub fn of_labels_alone(&self, labels: &Labels) -> Keep {
-        self.0.table.decide(|name| labels.get(name).unwrap_or_default().as_bytes())
+        self.longest_of(|rules| rules.table.decide(|name| labels.get(name).unwrap_or_default().as_bytes()))
     }
 
     /// Returns the distinct periods that rows of the stream `labels` may have, shortest first. There is at least one,
@@ -188,16 +155,16 @@ impl Retention {
 
     /// Like [`Retention::possible`], for rows that have no metadata but that whose names `is_stored` accepts.
     pub fn possible_with(&self, labels: &Labels, is_stored: impl Fn(&str) -> bool) -> Vec<Keep> {
-        let rules = &*self.0;
-        let value = |name: &str| own_value(labels, name).or_else(|| (!is_stored(name)).then_some(&[][..]));
-        if rules.names.iter().all(|name| value(name).is_some()) {
-            return vec![rules.table.decide(|name| value(name).unwrap_or_default())];
+        let mut periods = self.0.configured.possible(labels, &is_stored);
+        for rules in &self.0.earlier {
+            let others = rules.possible(labels, &is_stored);
+            let shortest = periods.first().max(others.first()).copied();
+            periods.extend(others);
+            periods.retain(|keep| Some(*keep) >= shortest);
+            periods.sort_unstable();
+            periods.dedup();
         }
-        let without_unlisted =
-            |name: &str| if rules.only_lengthens(labels, name) { Some(&[][..]) } else { value(name) };
-        let shortest =
-            rules.table.possible(without_unlisted, Keep::SHORTEST).into_iter().fold(Keep::Forever, Keep::min);
-        rules.table.possible(value, shortest).into_iter().collect()
+        periods
     }
 
     /// Returns a function that gives the period of a row of `stream`, by its index in `metadata`.
@@ -214,7 +181,7 @@ impl Retention {
             if let Some(keep) = known.get(&values) {
                 return *keep;
             }
-            *known.entry(values.clone()).or_insert(self.0.of_row(stream, &values))
+            *known.entry(values.clone()).or_insert(self.longest_of(|rules| rules.of_row(stream, &values)))
         }
     }
 
@@ -225,19 +192,26 @@ impl Retention {
 
     /// Returns the age from which metadata may decide whether a row has expired, not counting demoted labels.
     pub(crate) fn needs_metadata_after(&self) -> Keep {
-        if self.0.shortest_by_metadata < self.longest() { self.0.shortest_by_metadata } else { Keep::Forever }
+        self.sets().map(|rules| rules.needs_metadata_after).fold(Keep::Forever, Keep::min)
     }
 
     /// Divides `streams` into those whose rows may have the same periods. A section with only one such class expires as a whole.
     pub fn classes<T>(&self, streams: Vec<T>, labels: impl Fn(&T) -> &Labels) -> Vec<Vec<T>> {
-        if self.uniform().is_some() {
+        if self.has_one_class() {
             return vec![streams];
         }
-        let mut classes: BTreeMap<Vec<Keep>, Vec<T>> = BTreeMap::new();
+        let mut classes: BTreeMap<Vec<Vec<Keep>>, Vec<T>> = BTreeMap::new();
         for stream in streams {
-            classes.entry(self.possible(labels(&stream))).or_default().push(stream);
+            // By each rule set, so that the section still expires as a whole once a change is applied or undone.
+            let class = self.sets().map(|rules| rules.possible(labels(&stream), &|_| true)).collect();
+            classes.entry(class).or_default().push(stream);
         }
         classes.into_values().collect()
+    }
+
+    /// Returns true if [`Retention::classes`] never divides streams.
+    pub fn has_one_class(&self) -> bool {
+        self.sets().all(|rules| rules.shortest == rules.longest)
     }
 
     /// Returns the period shared by all streams, if there is only one.
@@ -246,14 +220,14 @@ impl Retention {
         (shortest == longest).then_some(shortest)
     }
 
-    /// The shortest period of any stream.
+    /// A period that every row has at least.
     pub fn shortest(&self) -> Keep {
-        self.0.shortest
+        self.longest_of(|rules| rules.shortest)
     }
 
     /// The longest period of any stream.
     pub fn longest(&self) -> Keep {
-        self.0.longest
+        self.longest_of(|rules| rules.longest)
     }
 
     /// A hash of the rules and of all that gives them their meaning, for checking whether an earlier decision is still valid.
@@ -263,7 +237,9 @@ impl Retention {
 
     /// Returns the earliest timestamp that each distinct period keeps at `now`, from the shortest period to the longest.
     pub fn horizons(&self, now: Timestamp) -> impl Iterator<Item = Timestamp> {
-        let mut keeps: Vec<Keep> = self.0.table.periods().collect();
+        let shortest = self.shortest();
+        let mut keeps: Vec<Keep> = self.sets().flat_map(|rules| rules.table.periods()).collect();
+        keeps.retain(|keep| *keep >= shortest);
         keeps.sort_unstable();
         keeps.dedup();
         keeps.into_iter().map(move |keep| keep.since(now))

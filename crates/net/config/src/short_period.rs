@@ -1,16 +1,14 @@
 //! The warning about a retention period below a day. Loki accepts such a period, so it is no error.
 
-use skald_limits::Limits;
-use skald_retention::is_short;
+use skald_limits::{Limits, Period};
 
 /// Returns the warning if `limits` have such a period. It starts with the key.
 pub fn short_period_warning(limits: &Limits) -> Option<String> {
     let period = limits.retention_period;
-    is_short(period).then(|| {
+    (!period.is_zero() && period < Period::days(1)).then(|| {
         format!(
             "retention_period is {period}, less than a day (m means minutes; three months are 90d). Retention hides \
-             older lines at once, and removes them once this period has held for 24 hours of running. Until then, \
-             correcting it brings them back"
+             older lines at once, and removes them 24 hours after the change. Until then, correcting it brings them back"
         )
     })
 }

@@ -214,6 +214,37 @@ pub struct RunShareResponse {
     #[prost(bytes = "bytes", tag = "1")]
     pub summary: ::prost::bytes::Bytes,
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PendingRetentionRequest {}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PendingRetentionResponse {
+    /// Ordered by cause and time.
+    #[prost(message, repeated, tag = "1")]
+    pub changes: ::prost::alloc::vec::Vec<PendingChange>,
+}
+/// A pending change of retention, for one of the tenants whose rows it may remove.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PendingChange {
+    #[prost(string, tag = "1")]
+    pub id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub tenant: ::prost::alloc::string::String,
+    #[prost(int64, tag = "3")]
+    pub removal_at_ns: i64,
+    /// `changed`, `unrecorded` or `undone`; see skald_retention::Cause.
+    #[prost(string, tag = "4")]
+    pub cause: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ApplyRetentionRequest {
+    #[prost(string, repeated, tag = "1")]
+    pub ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The tenants whose own settings are among them.
+    #[prost(string, repeated, tag = "2")]
+    pub tenants: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ApplyRetentionResponse {}
 /// Generated client implementations.
 pub mod compactor_client {
     #![allow(
@@ -356,6 +387,56 @@ pub mod compactor_client {
                 .insert(GrpcMethod::new("skald.v1.Compactor", "RunShare"));
             self.inner.unary(req, path, codec).await
         }
+        /// Lists the pending changes of retention that will remove stored rows.
+        pub async fn pending_retention(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PendingRetentionRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::PendingRetentionResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.Compactor/PendingRetention",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("skald.v1.Compactor", "PendingRetention"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Ends the delay of changes in the callee. It fails unless the callee has the settings that they name.
+        pub async fn apply_retention(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ApplyRetentionRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ApplyRetentionResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/skald.v1.Compactor/ApplyRetention",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("skald.v1.Compactor", "ApplyRetention"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -386,6 +467,22 @@ pub mod compactor_server {
             request: tonic::Request<super::RunShareRequest>,
         ) -> std::result::Result<
             tonic::Response<super::RunShareResponse>,
+            tonic::Status,
+        >;
+        /// Lists the pending changes of retention that will remove stored rows.
+        async fn pending_retention(
+            &self,
+            request: tonic::Request<super::PendingRetentionRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::PendingRetentionResponse>,
+            tonic::Status,
+        >;
+        /// Ends the delay of changes in the callee. It fails unless the callee has the settings that they name.
+        async fn apply_retention(
+            &self,
+            request: tonic::Request<super::ApplyRetentionRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ApplyRetentionResponse>,
             tonic::Status,
         >;
     }
@@ -540,6 +637,96 @@ pub mod compactor_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RunShareSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/skald.v1.Compactor/PendingRetention" => {
+                    #[allow(non_camel_case_types)]
+                    struct PendingRetentionSvc<T: Compactor>(pub Arc<T>);
+                    impl<
+                        T: Compactor,
+                    > tonic::server::UnaryService<super::PendingRetentionRequest>
+                    for PendingRetentionSvc<T> {
+                        type Response = super::PendingRetentionResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PendingRetentionRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Compactor>::pending_retention(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PendingRetentionSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/skald.v1.Compactor/ApplyRetention" => {
+                    #[allow(non_camel_case_types)]
+                    struct ApplyRetentionSvc<T: Compactor>(pub Arc<T>);
+                    impl<
+                        T: Compactor,
+                    > tonic::server::UnaryService<super::ApplyRetentionRequest>
+                    for ApplyRetentionSvc<T> {
+                        type Response = super::ApplyRetentionResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ApplyRetentionRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Compactor>::apply_retention(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ApplyRetentionSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -1,8 +1,9 @@
-//! The HTTP API: `POST /compactor/run`, changes of format (`rewrite`), the retention preview (`preview`) and
-//! Loki's delete API (`deletes`).
+//! The HTTP API: `POST /compactor/run`, changes of format (`rewrite`), pending changes of retention (`apply`), the
+//! retention preview (`preview`) and Loki's delete API (`deletes`).
 //!
 //! The last two reach the catalog through `requests`, independently of the queues.
 
+mod apply;
 mod common;
 mod deletes;
 mod preview;
@@ -30,6 +31,7 @@ pub(crate) fn router(queues: JobQueues, api: Arc<Api>) -> Router {
     let run = Router::new()
         .route("/compactor/run", post(run))
         .route("/compactor/rewrite", get(rewrite::survey).post(rewrite::step))
+        .route("/compactor/retention", post(apply::changes))
         .with_state(queues);
     let routes = Router::new()
         .route("/compactor/retention", get(preview::retention))

@@ -3,6 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use skald_catalog::{FoldPolicy, GRACE, MergePolicy};
+use skald_retention::RETENTION_DELAY;
 
 /// Settings of a compactor.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +22,8 @@ pub struct CompactorConfig {
     /// Interval between checks for expired and deleted rows. A shorter one frees space sooner. Queries hide expired
     /// rows regardless.
     pub retention_interval: Duration,
+    /// Time for which replaced retention settings still keep their rows.
+    pub retention_delay: Duration,
     /// Period in which a delete request can be cancelled. Its rows are removed only afterwards.
     pub delete_cancel_period: Duration,
     /// Minimum age at which a delete request finishes. Rows pushed before it may stay in an ingester's memory this
@@ -64,6 +67,7 @@ impl Default for CompactorConfig {
             field_columns: true,
             directory: None,
             retention_interval: Duration::from_secs(600),
+            retention_delay: RETENTION_DELAY,
             delete_cancel_period: Duration::from_secs(24 * 3600),
             delete_settle: Duration::from_secs(2 * 3600),
             interval: Duration::from_secs(30),

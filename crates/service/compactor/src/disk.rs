@@ -63,7 +63,8 @@ impl DiskPolicy {
         self.target_bytes(disk).saturating_add(disk.size_bytes / MARGIN_DIVISOR).min(self.highest_mark(disk))
     }
 
-    fn highest_mark(self, disk: DiskSpace) -> u64 {
+    /// The used bytes above which `disk` is really full: pushes are about to fail.
+    pub(crate) fn highest_mark(self, disk: DiskSpace) -> u64 {
         let refusal = percent_of(disk, self.refusal).max(disk.size_bytes.saturating_sub(FREE_BYTES_FOR_PUSHES));
         refusal.saturating_sub((disk.size_bytes / MARGIN_DIVISOR).min(MARGIN_BYTES_MAX))
     }

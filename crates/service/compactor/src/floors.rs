@@ -7,7 +7,7 @@ use skald_ring::{Floors, floor_slot};
 #[derive(Default)]
 pub(crate) struct FloorTracker {
     pub(crate) floors: Floors,
-    /// The newest root seen, and its cutoffs.
+    /// The newest root seen, and the times before which its cutoffs hide rows.
     generation: u64,
     cutoffs: Cutoffs,
 }
@@ -20,7 +20,10 @@ impl FloorTracker {
         }
         // A request's number is the generation that added it. A cutoff has none, so the first root seen with it counts.
         let deletes = root.deletes.iter().map(|request| (&request.tenant, request.number));
-        let changed = root.cutoffs.iter().filter(|&(tenant, cutoff)| self.cutoffs.get(tenant) != Some(cutoff));
+        let tenants = root.cutoffs.keys().chain(root.pending_cutoffs.keys());
+        let cutoffs: Cutoffs =
+            tenants.filter_map(|tenant| Some((tenant.clone(), root.hidden_before(tenant)?))).collect();
+        let changed = cutoffs.iter().filter(|&(tenant, cutoff)| self.cutoffs.get(tenant) != Some(cutoff));
         let mut raised = Vec::new();
         for (tenant, generation) in deletes.chain(changed.map(|(tenant, _)| (tenant, root.generation))) {
             let slot = floor_slot(tenant.as_str());
@@ -29,7 +32,7 @@ impl FloorTracker {
             }
         }
         self.generation = root.generation;
-        self.cutoffs.clone_from(&root.cutoffs);
+        self.cutoffs = cutoffs;
         raised
     }
 }

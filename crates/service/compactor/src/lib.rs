@@ -8,7 +8,8 @@
 //! Modules, from the bottom up:
 //!
 //! - `time`: the trusted time. `disk`, `other_files`, `overlaps`: how full a disk may get, what else fills it, and which runs may be copies.
-//! - `periods`, `rules`, `sizes`, `indexes`: retention and delete requests, and batched reads of section indexes.
+//! - `rule_sets`, `recorder`, `pending`: the recent retention settings, their record in the bucket, and their pending changes.
+//! - `rules`, `sizes`, `indexes`: retention and delete requests, and batched reads of section indexes.
 //! - `state`: a compactor's view of the catalog, with refresh and commit. Independent of the jobs.
 //! - `inspect`: finds the unreadable rows of an object.
 //! - `rewrite`: sections in, packs out. Selects no work and commits nothing.
@@ -25,7 +26,8 @@
 //! - A SEAL is deleted only after a root has retired its log, and a delete record only once an archive has it.
 //! - An object is never deleted while a root younger than the grace period references it, unless the store is
 //!   nearly full.
-//! - Rows are removed only by the trusted time, and by a period that has held unless the disk is nearly full.
+//! - Rows are removed only by the trusted time, and only if all of the last day's retention settings let them go,
+//!   unless the disk is nearly full.
 //! - Unreadable rows leave the catalog only together with a loss record.
 //! - A job that is killed, fails or loses its generation leaves only garbage objects behind.
 
@@ -47,10 +49,12 @@ mod notify;
 mod observation;
 mod other_files;
 mod overlaps;
-mod periods;
+mod pending;
 mod queues;
+mod recorder;
 mod rewrite;
 mod round;
+mod rule_sets;
 mod rules;
 mod schedule;
 mod service;
@@ -67,7 +71,7 @@ pub use disk::DiskSpace;
 pub use error::CompactError;
 pub use ids::{RandomIds, random_ids};
 pub use notify::{Announce, MarkSealed};
-pub use periods::CurrentLimits;
+pub use rule_sets::CurrentLimits;
 pub use service::{Compactor, CompactorParts};
 pub use sizes::MeasureDisk;
 pub use summary::FoldSummary;

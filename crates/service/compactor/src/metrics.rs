@@ -8,10 +8,13 @@ use skald_catalog::{Capacity, Content, LossRecord, LossState, Root};
 use skald_model::Timestamp;
 use skald_server::MetricRegistry;
 
-use crate::{disk::DiskSpace, summary::FoldSummary};
+use crate::{disk::DiskSpace, pending::PendingChange, summary::FoldSummary};
 
 /// Tenants with a series for their cutoff: those whose lines reach back least.
 const CUTOFF_SERIES_MAX: usize = 100;
+
+/// Series of pending changes: those that remove lines first.
+pub(crate) const PENDING_SERIES_MAX: usize = 100;
 
 /// Handles of the metrics. Cheap to clone; clones share their values.
 #[derive(Clone)]
@@ -41,6 +44,7 @@ pub(crate) struct CompactorMetrics {
     pub(crate) helped_rows: Counter,
     oldest_line_age: Gauge,
     cutoff_ages: Family<[(&'static str, String); 1], Gauge>,
+    pending_removals: Family<[(&'static str, String); 2], Gauge>,
     pub(crate) clock_doubt: Gauge,
     pub(crate) clock_harmless: Gauge,
     catalog_memory: Gauge,
@@ -88,6 +92,10 @@ impl CompactorMetrics {
                 .metric("skald_compactor_oldest_line_age_seconds", "Age of the oldest folded line"),
             cutoff_ages: registry
                 .metric("skald_compactor_cutoff_age_seconds", "Age beyond which size-based retention removes lines"),
+            pending_removals: registry.metric(
+                "skald_compactor_retention_removal_timestamp_seconds",
+                "Time from which a pending change of retention removes the lines that it hides",
+            ),
             clock_doubt: registry
                 .metric("skald_compactor_clock_doubt_seconds", "Size of a clock jump that retention still ignores"),
             clock_harmless: registry.metric(
@@ -128,7 +136,10 @@ impl CompactorMetrics {
     /// Sets how far back the rows of `content` reach at `now`.
     pub(crate) fn reach(&self, content: &Content, now: Timestamp) {
         let root = content.root();
-        let oldest = content.entries().map(|entry| entry.section.tmin.max(root.cutoff(entry.tenant()))).min();
+        let oldest = content
+            .entries()
+            .filter_map(|entry| root.hidden_before(entry.tenant()).max(Some(entry.section.tmin)))
+            .min();
         self.oldest_line_age.set(age_seconds(oldest.unwrap_or(now), now));
         let mut ages: Vec<_> =
             root.cutoffs.iter().map(|(tenant, &cutoff)| (age_seconds(cutoff, now), tenant)).collect();
@@ -139,12 +150,22 @@ impl CompactorMetrics {
         }
     }
 
+    /// Sets the times at which `changes` remove lines.
+    pub(crate) fn pending(&self, changes: &[PendingChange]) {
+        self.pending_removals.clear();
+        for change in changes {
+            let labels = [("tenant", change.tenant.to_string()), ("change", change.id.clone())];
+            self.pending_removals.get_or_create(&labels).set(change.removal_at.as_millis() / 1000);
+        }
+    }
+
     /// Resets what only the leader reports. Outdated numbers would keep alerts firing.
     pub(crate) fn stop_leading(&self) {
         self.losses(&[]);
         self.disk(DiskSpace::default());
         self.disk_limit_suspended.set(0);
         self.oldest_line_age.set(0);
+        self.pending(&[]);
         self.cutoff_ages.clear();
     }
 

@@ -1,14 +1,15 @@
-//! The queues of one compactor, and the work that it does on request: forced rounds, changes of format, and parts for
-//! other compactors.
+//! The queues of one compactor, and the work that it does on request: forced rounds, changes of format and of
+//! retention, and parts for other compactors.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use futures::future::{join, join_all};
 use skald_catalog::{Root, SHARD_ZERO};
-use skald_model::{TimeRange, Timestamp};
+use skald_model::{TenantId, TimeRange, Timestamp};
+use skald_retention::Subject;
 use skald_ring::Instance;
-use skald_runtime::restarting;
+use skald_runtime::{blocking, restarting};
 use skald_wire::{RpcError, api::CompactorApi, pb};
 use tokio::{
     sync::{Mutex, Semaphore},
@@ -21,6 +22,8 @@ use crate::{
     error::CompactError,
     jobs::{Context, DiskReclaimer, Progress, ReformatJob},
     notify::{Announcer, Notifier},
+    pending,
+    recorder::ApplyError,
     rewrite::GroupPart,
     round::{JobQueue, Round, Scope},
     rules::Rules,
@@ -37,6 +40,9 @@ const ROUNDS_MAX: usize = 8;
 
 /// Times that a forced round frees the disk and goes on, after it has filled it with replaced objects.
 const RESUMPTIONS_MAX: usize = 16;
+
+/// Time that another compactor has to apply a change of retention.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The running queues. Cheap to clone.
 #[derive(Clone)]
@@ -134,6 +140,30 @@ impl JobQueues {
         self.detached(background::run(&self.context.workers, tokio::time::Instant::now(), step)).await
     }
 
+    /// Applies the pending changes `ids` here and in all other compactors, since a full bucket cannot tell them. Returns
+    /// the failures of the others.
+    pub(crate) async fn apply_everywhere(&self, ids: Vec<String>) -> Result<Vec<String>, ApplyError> {
+        let content = self.context.state.clone().refresh().await.map_err(CompactError::from)?;
+        let tenants = blocking(move || content.entries().map(|entry| entry.tenant().clone()).collect());
+        let tenants = tenants.await.map_err(CompactError::from_blocking)?;
+        let subjects = self.context.recorder.apply(&ids, tenants).await?;
+        tracing::info!(changes = ids.join(","), "pending changes of retention are applied on request");
+        let tenant = |subject| if let Subject::Tenant(tenant) = subject { Some(tenant.to_string()) } else { None };
+        let request = pb::ApplyRetentionRequest { ids, tenants: subjects.into_iter().filter_map(tenant).collect() };
+        let peers = self.notifier.division().peers;
+        let calls = peers.iter().map(|peer| {
+            let (client, request) = ((self.context.compactors)(peer), request.clone());
+            async move {
+                match timeout(APPLY_TIMEOUT, client.apply_retention(request)).await {
+                    Ok(Ok(())) => None,
+                    Ok(Err(error)) => Some(format!("The compactor {} has failed: {error}", peer.id)),
+                    Err(_) => Some(format!("The compactor {} does not answer in time", peer.id)),
+                }
+            }
+        });
+        Ok(join_all(calls).await.into_iter().flatten().collect())
+    }
+
     /// Runs `work` and waits for it. It goes on if the caller stops waiting, until the shutdown.
     async fn detached<T: Send + 'static>(
         &self,
@@ -215,11 +245,11 @@ impl CompactorApi for JobQueues {
         let _accepted =
             self.parts.try_acquire().map_err(|_| RpcError::Exhausted("too many parts are waiting".into()))?;
         let part = GroupPart::from_request(&request)?;
-        let Context { rewriter, limits, periods, config, deletions, metrics, .. } = &*self.context;
-        self.context.period_recorder.tick().await;
+        let Context { rewriter, limits, rule_sets, config, deletions, metrics, .. } = &*self.context;
+        self.context.recorder.tick().await;
         let root = Arc::new(Root::genesis(SHARD_ZERO));
         let now = Now::at(Timestamp(request.bucket_time_ns));
-        let rules = Rules::new(limits, periods, config, now, Vec::new(), root, deletions.clone());
+        let rules = Rules::new(limits, rule_sets, config, now, Vec::new(), root, deletions.clone());
         let merge = Box::pin(rewriter.merge_part(&part, &rules, Timestamp(request.created_ns)));
         let merge = background::run(&self.context.workers, tokio::time::Instant::now(), merge);
         let outcome = self.shutdown.run_until_cancelled(merge).await;
@@ -233,6 +263,23 @@ impl CompactorApi for JobQueues {
         let worker = if request.folds { &self.fold } else { &self.merge };
         let summary = worker.run_now(Scope::Share).await.map_err(rpc_error)?;
         Ok(pb::RunShareResponse { summary: serde_json::to_vec(&summary).map_err(rpc_error)?.into() })
+    }
+
+    async fn pending_retention(&self) -> Result<Vec<pb::PendingChange>, RpcError> {
+        self.context.recorder.tick().await;
+        let record = self.context.rule_sets.record();
+        if record.next_end().is_none() {
+            return Ok(Vec::new());
+        }
+        let content = self.context.state.clone().refresh().await.map_err(rpc_error)?;
+        let changes = blocking(move || pending::find(&record, &content, &content.root().pending_cutoffs));
+        Ok(changes.await.map_err(rpc_error)?.into_iter().map(Into::into).collect())
+    }
+
+    async fn apply_retention(&self, request: pb::ApplyRetentionRequest) -> Result<(), RpcError> {
+        let tenants: Result<_, _> = request.tenants.iter().map(|name| TenantId::new(name)).collect();
+        let tenants = tenants.map_err(|error| RpcError::Invalid(error.to_string()))?;
+        self.context.recorder.apply(&request.ids, tenants).await.map(drop).map_err(rpc_error)
     }
 }
 

@@ -13,7 +13,7 @@ use skald_model::{TenantId, Timestamp};
 use skald_retention::{Deletion, Keep, Retention, Visible};
 use skald_segment::{Level, SectionEntry};
 
-use crate::{config::CompactorConfig, deletions::Deletions, error::CompactError, periods::Periods, time::Now};
+use crate::{config::CompactorConfig, deletions::Deletions, error::CompactError, rule_sets::RuleSets, time::Now};
 
 /// Looks up a tenant's current limits.
 pub(crate) type LimitsOf = Arc<dyn Fn(&TenantId) -> Arc<Limits> + Send + Sync>;
@@ -65,7 +65,7 @@ fn fate_at(entry: &Entry, time: Timestamp, retention: &Retention, now: Timestamp
 /// Snapshot of the retention rules and delete requests for one job.
 #[derive(Clone)]
 pub(crate) struct Rules {
-    periods: Periods,
+    rule_sets: RuleSets,
     enabled: bool,
     /// Rows go by its trusted time. Neither a fast local clock nor a jump may expire them.
     now: Now,
@@ -88,7 +88,7 @@ impl Rules {
     /// The rules at `now`, with the `requests` of `root`.
     pub(crate) fn new(
         limits: &LimitsOf,
-        periods: &Periods,
+        rule_sets: &RuleSets,
         config: &CompactorConfig,
         now: Now,
         requests: Vec<DeleteInForce>,
@@ -114,7 +114,7 @@ impl Rules {
         }
         let failed = due.extract_if(.., |request| deletions.failure(request).is_some()).collect();
         Self {
-            periods: periods.clone(),
+            rule_sets: rule_sets.clone(),
             enabled: config.retention_enabled,
             now,
             due,
@@ -134,7 +134,7 @@ impl Rules {
 
     /// The rules by which the rows of `tenant` may be removed.
     pub(crate) fn retention(&self, tenant: &TenantId) -> Retention {
-        if self.enabled { self.periods.for_removal(tenant) } else { Retention::forever() }
+        if self.enabled { self.rule_sets.for_removal(tenant) } else { Retention::forever() }
     }
 
     /// Returns the filter for a tenant's rows in `from..=through`, and the requests that it applies.
@@ -168,7 +168,9 @@ impl Rules {
 
     /// The time of the earliest row of `tenant` that retention by size keeps. A cutoff in the future removes nothing.
     pub(crate) fn cutoff(&self, tenant: &TenantId) -> Timestamp {
-        let cutoff = self.root.cutoff(tenant);
+        let affordable = self.rule_sets.waiting_age_max().since(self.now());
+        let given_up = self.root.hidden_before(tenant).unwrap_or(Timestamp::MIN).min(affordable);
+        let cutoff = self.root.cutoff(tenant).max(given_up);
         if self.enabled && !self.now.is_ahead(cutoff) { cutoff } else { Timestamp::MIN }
     }
 
@@ -177,8 +179,8 @@ impl Rules {
         let kept = sections.into_iter().map(|section| {
             let tenant = &section.key.tenant;
             let retention = self.retention(tenant);
-            // No expiry takes hidden rows from among those of longer periods, so a full disk has to find them.
-            let period = if self.periods.limits_hidden_rows() {
+            // No expiry takes waiting rows from among those of longer periods, so a full disk has to find them.
+            let period = if self.rule_sets.waiting_age_max() != Keep::Forever {
                 likely_period(section, &retention)
             } else {
                 retention.longest()

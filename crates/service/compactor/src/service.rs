@@ -27,9 +27,10 @@ use crate::{
     metrics::CompactorMetrics,
     neighbours::Neighbours,
     notify::{Announce, MarkSealed, Notifier},
-    periods::{CurrentLimits, PeriodRecorder, Periods},
     queues::JobQueues,
+    recorder::Recorder,
     rewrite::Rewriter,
+    rule_sets::{CurrentLimits, RuleSets},
     rules::LimitsOf,
     sizes::{MeasureDisk, Sizes},
     state::CatalogState,
@@ -37,7 +38,7 @@ use crate::{
     time::TrustedClock,
 };
 
-/// Time for which a start or a shutdown waits for the time record or the period record.
+/// Time for which a start or a shutdown waits for the time record.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Dependencies and settings of a [`Compactor`].
@@ -83,7 +84,6 @@ pub struct Compactor {
     queues: JobQueues,
     api: Arc<Api>,
     time: TrustedClock,
-    period_recorder: Arc<PeriodRecorder>,
 }
 
 impl Compactor {
@@ -95,14 +95,14 @@ impl Compactor {
             parts.config;
         let local_clock = parts.measure_disk.is_some().then(|| parts.wall_clock.clone());
         let time = TrustedClock::new(catalog.clone(), parts.clock.clone(), local_clock, metrics.clock_doubt.clone());
-        let periods = Periods::new(parts.limits.clone());
+        let rule_sets = RuleSets::new(parts.limits.clone());
         let recorder =
-            PeriodRecorder::new(periods.clone(), retention_enabled, catalog.clone(), time.clone(), parts.clock.clone());
-        let period_recorder = Arc::new(recorder);
+            Recorder::new(rule_sets.clone(), &parts.config, catalog.clone(), time.clone(), parts.clock.clone());
+        let recorder = Arc::new(recorder);
         let limits: LimitsOf = Arc::new(move |tenant| (parts.limits)().for_tenant(tenant).clone());
         let sizes = Sizes {
             limits: limits.clone(),
-            periods: periods.clone(),
+            rule_sets: rule_sets.clone(),
             measure_disk: parts.measure_disk,
             other_files: Arc::default(),
             started: tokio::time::Instant::now(),
@@ -137,6 +137,7 @@ impl Compactor {
             limits: limits.clone(),
             deletions: deletions.clone(),
             sizes: sizes.clone(),
+            recorder: recorder.clone(),
             memory: parts.memory.clone(),
             retention_enabled,
             cancel_period: delete_cancel_period,
@@ -165,15 +166,15 @@ impl Compactor {
             configured: Arc::new(parts.config.clone()),
             config: parts.config,
             limits,
-            periods,
-            period_recorder: period_recorder.clone(),
+            rule_sets,
+            recorder,
             metrics,
             wall_clock,
             clock,
             bucket_time: Timestamp::MIN,
             time: time.clone(),
         };
-        Arc::new(Self { queues: JobQueues::start(context, notifier, parts.shutdown), api, time, period_recorder })
+        Arc::new(Self { queues: JobQueues::start(context, notifier, parts.shutdown), api, time })
     }
 
     /// Returns a source of the trusted time that costs no request. Waits briefly until it has one.
@@ -208,7 +209,5 @@ impl Compactor {
         self.queues.shutdown().await;
         // Without it, the next start takes the last minutes of this run for a jump.
         let _ = timeout(RECORD_TIMEOUT, self.time.save()).await;
-        // Without this, a short period only takes some minutes longer to hold.
-        let _ = timeout(RECORD_TIMEOUT, self.period_recorder.save()).await;
     }
 }

@@ -1,4 +1,9 @@
 //! Retention by size: turns the tenants' sizes and the state of the disk into cutoffs.
+//!
+//! A limit whose change is pending gives *pending cutoffs*, which only hide rows. Rows that wait for a pending change
+//! count towards no limit, so that they displace no visible row.
+
+mod plan;
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -7,17 +12,18 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use skald_catalog::{Catalog, Content, Cutoffs, Entry, MergePolicy, kept_after, keys, raise_cutoffs};
+use skald_catalog::{Catalog, Content, Entry, MergePolicy, Root, kept_after, keys};
 use skald_model::{TenantId, Timestamp};
 use skald_runtime::blocking;
 use tokio::time::Instant;
 
+pub(crate) use self::plan::Plan;
 use crate::{
     disk::{DiskPolicy, DiskSpace},
     error::CompactError,
     other_files::OtherFiles,
     overlaps::{Overlap, find_overlaps, stored_bytes},
-    periods::Periods,
+    rule_sets::RuleSets,
     rules::{Fate, LimitsOf, fate},
     time::Now,
 };
@@ -38,11 +44,30 @@ const OVERLAP_DIVISOR: u64 = 10;
 /// Measures the disk of a filesystem store. May block. Returns `None` if that fails.
 pub type MeasureDisk = Arc<dyn Fn() -> Option<DiskSpace> + Send + Sync>;
 
+/// A disk, and the bytes that other files take of it.
+#[derive(Clone, Copy)]
+struct Occupancy {
+    disk: DiskSpace,
+    other_bytes: u64,
+}
+
+impl Occupancy {
+    /// The bytes that `policy` leaves for sections. `None` if other files take them all.
+    fn room(self, policy: DiskPolicy) -> Option<u64> {
+        policy.target_bytes(self.disk).checked_sub(self.other_bytes).filter(|room| *room > 0)
+    }
+
+    /// The room to which sections are cut. `None` also without a limit.
+    fn room_under_limit(self, policy: DiskPolicy) -> Option<u64> {
+        self.room(policy).filter(|_| policy.limit > 0)
+    }
+}
+
 /// The limits on sizes.
 #[derive(Clone)]
 pub(crate) struct Sizes {
     pub(crate) limits: LimitsOf,
-    pub(crate) periods: Periods,
+    pub(crate) rule_sets: RuleSets,
     pub(crate) measure_disk: Option<MeasureDisk>,
     pub(crate) other_files: Arc<Mutex<OtherFiles>>,
     /// The origin of the times in `other_files`.
@@ -69,37 +94,55 @@ impl Sizes {
         })
     }
 
-    /// The cutoffs under which `content` keeps within the limits at `now`. They only rise, until a tenant has no limit.
-    /// Runs that may be copies count only once they are merged.
+    /// The limit of the disk by which rows may be removed. It differs from the configured one while that is pending.
+    pub(crate) fn removal_policy(&self) -> DiskPolicy {
+        let limit = self.rule_sets.record().disk().size_for_removal(self.disk_policy.limit.into());
+        DiskPolicy { limit: u32::try_from(limit).unwrap_or(0), ..self.disk_policy }
+    }
+
+    /// Raises the cutoffs of `start` until `content` keeps within the limits at `now`. They fall only when a tenant has no
+    /// limit, or no pending one. Runs that may be copies count only once they are merged.
     pub(crate) async fn cutoffs(
         &self,
         catalog: &Catalog,
         content: &Arc<Content>,
+        start: Plan,
         now: Now,
-    ) -> Result<Cutoffs, CompactError> {
-        let room = self.room_under_limit(catalog).await?;
+    ) -> Result<Plan, CompactError> {
+        let occupancy = if self.disk_policy.limit > 0 { self.occupancy(catalog).await? } else { None };
         let sizes = self.clone();
         let content = content.clone();
-        blocking(move || sizes.plan(&content, room, now)).await.map_err(CompactError::from_blocking)
+        blocking(move || sizes.plan(&content, start, occupancy, now)).await.map_err(CompactError::from_blocking)
     }
 
-    /// The cutoffs of `content`, raised until the `stored` sections fit on the disk as they are.
+    /// The cutoffs of `root`, raised until the `stored` sections fit on the disk as they are.
     pub(crate) async fn disk_cutoffs(
         &self,
         catalog: &Catalog,
-        content: Arc<Content>,
+        root: &Root,
         stored: Vec<Entry>,
         now: Now,
-    ) -> Result<Cutoffs, CompactError> {
-        let mut cutoffs = content.root().cutoffs.clone();
-        let Some(room) = self.room_under_limit(catalog).await? else { return Ok(cutoffs) };
+    ) -> Result<Plan, CompactError> {
+        let (mut plan, policy) = (Plan::of(root), self.removal_policy());
+        let Some(occupancy) = self.occupancy(catalog).await? else { return Ok(plan) };
         let sizes = self.clone();
-        let plan = move || {
-            let entries: Vec<&Entry> = sizes.limited(&stored, now).into_values().flatten().collect();
-            raise_cutoffs(&mut cutoffs, &entries, room, now.for_sizes().earlier_by(DISK_SPARES));
-            cutoffs
+        let raise = move || {
+            let latest = now.for_sizes().earlier_by(DISK_SPARES);
+            if let Some(room) = occupancy.room_under_limit(policy) {
+                let visible: Vec<&Entry> = sizes.visible(&stored, now).into_values().flatten().collect();
+                plan.cut_visible(&visible, room, latest);
+            }
+            // The waiting rows that could be found have gone by now. Pushes must go on, even if the limit is pending.
+            let is_full = occupancy.disk.used_bytes > policy.highest_mark(occupancy.disk);
+            if is_full
+                && sizes.rule_sets.has_pending()
+                && let Some(room) = occupancy.room(policy).and(occupancy.room(DiskPolicy { limit: 0, ..policy }))
+            {
+                plan.cut_stored(&sizes.unremoved(&stored, now), room, latest);
+            }
+            plan
         };
-        blocking(plan).await.map_err(CompactError::from_blocking)
+        blocking(raise).await.map_err(CompactError::from_blocking)
     }
 
     /// The overlaps of the tenants that exceed their size unless these are copies. Small ones wait, unless `forced`.
@@ -112,9 +155,9 @@ impl Sizes {
         let sizes = self.clone();
         let find = move || {
             let mut decisive = Vec::new();
-            for (tenant, entries) in sizes.limited(content.entries(), now) {
+            for (tenant, entries) in sizes.visible(content.entries(), now) {
                 let size = (sizes.limits)(tenant).retention_size.bytes();
-                let cutoff = content.root().cutoff(tenant);
+                let cutoff = content.root().hidden_before(tenant).unwrap_or(Timestamp::MIN);
                 let kept = entries.iter().map(|entry| kept_after(&entry.section, entry.section.stored_bytes, cutoff));
                 if size == 0 || kept.sum::<u64>() <= size {
                     continue;
@@ -139,71 +182,98 @@ impl Sizes {
         self.disk_policy.limit > 0 || (self.limits)(tenant).retention_size.bytes() > 0
     }
 
-    /// The `entries` of each tenant with a limit. Those that are hidden but may not be removed yet still take space.
-    fn limited<'a>(
+    /// The `entries` of each tenant with a limit, without those whose rows have expired or may be waiting.
+    fn visible<'a>(
         &self,
         entries: impl IntoIterator<Item = &'a Entry>,
         now: Now,
     ) -> BTreeMap<&'a TenantId, Vec<&'a Entry>> {
-        let mut tenants: BTreeMap<&TenantId, Vec<&Entry>> = BTreeMap::new();
-        entries.into_iter().for_each(|entry| tenants.entry(entry.tenant()).or_default().push(entry));
+        let mut tenants = by_tenant(entries);
         tenants.retain(|tenant, _| self.has_limit(tenant));
         for (tenant, entries) in &mut tenants {
-            let periods = self.periods.for_removal(tenant);
-            entries.retain(|entry| fate(entry, &periods, now.trusted) != Fate::Expired);
+            let retention = self.rule_sets.configured(tenant);
+            let waiting_before = self.rule_sets.waiting_after(tenant).since(now.trusted);
+            entries.retain(|entry| match fate(entry, &retention, now.trusted) {
+                Fate::Kept => true,
+                Fate::Expired => false,
+                Fate::Unclear => entry.section.tmin >= waiting_before,
+            });
         }
         tenants
     }
 
-    fn plan(&self, content: &Content, room: Option<u64>, now: Now) -> Cutoffs {
-        let mut cutoffs = content.root().cutoffs.clone();
-        cutoffs.retain(|tenant, _| self.has_limit(tenant));
+    /// The `entries` that no period lets go.
+    fn unremoved<'a>(&self, entries: &'a [Entry], now: Now) -> Vec<&'a Entry> {
+        let mut tenants = by_tenant(entries);
+        for (tenant, entries) in &mut tenants {
+            let retention = self.rule_sets.for_removal(tenant);
+            entries.retain(|entry| fate(entry, &retention, now.trusted) != Fate::Expired);
+        }
+        tenants.into_values().flatten().collect()
+    }
+
+    fn plan(&self, content: &Content, mut plan: Plan, occupancy: Option<Occupancy>, now: Now) -> Plan {
+        let (record, policy) = (self.rule_sets.record(), self.removal_policy());
+        let size_of = |tenant: &TenantId| (self.limits)(tenant).retention_size.bytes();
+        let is_pending = |tenant: &TenantId| record.of(tenant).size_for_removal(size_of(tenant)) != size_of(tenant);
+        let is_disk_pending = policy.limit != self.disk_policy.limit;
+        plan.cutoffs.retain(|tenant, _| self.has_limit(tenant));
+        plan.pending.retain(|tenant, _| is_disk_pending || is_pending(tenant));
         let overlaps = find_overlaps(content.entries(), &self.merge);
         let copies: HashSet<_> = overlaps.iter().flat_map(|overlap| &overlap.possible_copies).map(Entry::key).collect();
         let distinct = content.entries().filter(|entry| !copies.contains(&entry.key()));
         let mut all = Vec::new();
-        for (tenant, entries) in self.limited(distinct, now) {
-            let size = (self.limits)(tenant).retention_size.bytes();
-            if size > 0 {
-                raise_cutoffs(&mut cutoffs, &entries, size, now.for_sizes());
+        for (tenant, entries) in self.visible(distinct, now) {
+            let size = size_of(tenant);
+            let size_for_removal = record.of(tenant).size_for_removal(size);
+            if size_for_removal > 0 {
+                plan.cut_stored(&entries, size_for_removal, now.for_sizes());
+            }
+            if size != size_for_removal {
+                plan.hide(&entries, size, now.for_sizes());
             }
             all.extend(entries);
         }
-        if let Some(room) = room {
-            raise_cutoffs(&mut cutoffs, &all, room, now.for_sizes().earlier_by(DISK_SPARES));
+        let room = |policy| occupancy?.room_under_limit(policy);
+        let latest = now.for_sizes().earlier_by(DISK_SPARES);
+        if let Some(room) = room(policy) {
+            plan.cut_visible(&all, room, latest);
         }
-        cutoffs
-    }
-
-    /// Whether other files reach the target of the disk alone, or have just grown until it is reached. They may be gone in a
-    /// moment, so no unexpired row is given up.
-    pub(crate) async fn is_full_of_other_files(&self, catalog: &Catalog) -> Result<bool, CompactError> {
-        let is_full = self.disk().await.is_some_and(|disk| disk.used_bytes >= self.disk_policy.target_bytes(disk));
-        Ok(is_full && self.room_on_disk(catalog).await? == Some(0))
-    }
-
-    /// The room to which the sections are cut. `None` without a limit, and while other files suspend it.
-    async fn room_under_limit(&self, catalog: &Catalog) -> Result<Option<u64>, CompactError> {
-        if self.disk_policy.limit == 0 {
-            return Ok(None);
+        if is_disk_pending && let Some(room) = room(self.disk_policy) {
+            plan.hide(&all, room, latest);
         }
-        Ok(self.room_on_disk(catalog).await?.filter(|room| *room > 0))
+        plan
     }
 
-    /// The bytes that the target leaves for sections, beside other files. Replaced objects stay for the grace period, and
-    /// count as free: otherwise every round until then would cut again. It is 0 while other files have grown suddenly.
-    async fn room_on_disk(&self, catalog: &Catalog) -> Result<Option<u64>, CompactError> {
+    /// Whether other files reach the target of `policy` alone, or have just grown until it is reached. They may be gone in
+    /// a moment, so no unexpired row is given up.
+    pub(crate) async fn is_full_of_other_files(
+        &self,
+        catalog: &Catalog,
+        policy: DiskPolicy,
+    ) -> Result<bool, CompactError> {
+        let is_full = self.disk().await.is_some_and(|disk| disk.used_bytes >= policy.target_bytes(disk));
+        Ok(is_full && self.occupancy(catalog).await?.is_some_and(|occupancy| occupancy.room(policy).is_none()))
+    }
+
+    /// Measures the disk. Replaced objects stay for the grace period, and count as free: otherwise every round until then
+    /// would cut again. While other files have grown suddenly, they count as filling the disk.
+    async fn occupancy(&self, catalog: &Catalog) -> Result<Option<Occupancy>, CompactError> {
         let Some(before) = self.disk().await else { return Ok(None) };
         let mut objects = 0;
         for prefix in [keys::all_segments_prefix(catalog.shard()), keys::LOGS_PREFIX.to_owned()] {
             objects += catalog.list_all(&prefix).await?.iter().map(|meta| meta.size).sum::<u64>();
         }
         // Objects that come or go during the listing must not pass for other files.
-        let Some(after) = self.disk().await else { return Ok(None) };
-        let others = before.used_bytes.min(after.used_bytes).saturating_sub(objects);
-        if self.other_files.lock().have_grown(others, after, self.started.elapsed()) {
-            return Ok(Some(0));
-        }
-        Ok(Some(self.disk_policy.target_bytes(after).saturating_sub(others)))
+        let Some(disk) = self.disk().await else { return Ok(None) };
+        let others = before.used_bytes.min(disk.used_bytes).saturating_sub(objects);
+        let have_grown = self.other_files.lock().have_grown(others, disk, self.started.elapsed());
+        Ok(Some(Occupancy { disk, other_bytes: if have_grown { disk.size_bytes } else { others } }))
     }
+}
+
+fn by_tenant<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> BTreeMap<&'a TenantId, Vec<&'a Entry>> {
+    let mut tenants: BTreeMap<&TenantId, Vec<&Entry>> = BTreeMap::new();
+    entries.into_iter().for_each(|entry| tenants.entry(entry.tenant()).or_default().push(entry));
+    tenants
 }

@@ -13,7 +13,7 @@ mod full_bucket;
 mod imported;
 mod metadata;
 mod not_served;
-mod periods;
+mod pending;
 mod preview;
 mod progress;
 mod reclaim;

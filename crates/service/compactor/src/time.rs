@@ -5,12 +5,12 @@
 //!
 //! # Reading path
 //!
-//! The safeguards against a wrong clock or retention period.
+//! The safeguards against a wrong clock or retention setting.
 //!
 //! 1. `crates/core/retention/src/trusted_time.rs`: `trusted()` follows a jump of a clock only once it has held.
 //! 2. [`crate::time`]: `read()` reads the bucket's clock, and keeps the readings in the bucket.
-//! 3. `crates/core/retention/src/held_period.rs`: `for_removal()` follows a period below a day only once it has held.
-//! 4. [`crate::periods`]: `exchange()` keeps its running time in the bucket.
+//! 3. `crates/core/retention/src/history.rs`: `for_removal()` keeps a row while any settings of the last day keep it.
+//! 4. [`crate::recorder`]: `observe()` keeps those settings in the bucket.
 
 use std::{sync::Arc, time::Duration};
 

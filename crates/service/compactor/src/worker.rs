@@ -138,7 +138,7 @@ impl Worker {
             return Ok(FoldSummary::default());
         }
         Box::pin(self.context.time.prepare()).await;
-        self.context.period_recorder.tick().await;
+        self.context.recorder.tick().await;
         let busy_since = self.busy_since.take().unwrap_or_else(Instant::now);
         let workers = self.context.workers.clone();
         let outcome = background::run(&workers, busy_since, Box::pin(self.run_jobs(scope, busy_since))).await;

@@ -50,7 +50,7 @@ pub(crate) fn build_response(
     // All pending requests of the tenant, regardless of the range: the caller needs them before it requests rows.
     let deletions = requests().filter(|delete| !delete.is_applied()).map(deletion);
     pb::ViewResponse {
-        deletions: deletions.chain(view.root().cutoffs.get(tenant).copied().map(rows_before)).collect(),
+        deletions: deletions.chain(view.root().hidden_before(tenant).map(rows_before)).collect(),
         finished,
         filtered_days: if request.takes_filters { filtered_days(view, &sections) } else { Vec::new() },
         sections: sections.into_iter().map(section_ref).collect(),

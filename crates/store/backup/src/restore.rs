@@ -55,7 +55,7 @@ pub async fn restore(
     reserve(&target, id).await?;
     target.delete(&keys::root_copy_key(root.shard)).await?;
     target.delete(keys::SEALS_KEY).await?;
-    target.delete(keys::PERIODS_KEY).await?;
+    target.delete(keys::RETENTION_KEY).await?;
     // Left over from the lost bucket, they would deny that it was put back.
     for watermark in target.list(keys::WATERMARKS_PREFIX).await? {
         target.delete(&watermark.key).await?;

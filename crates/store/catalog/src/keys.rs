@@ -20,7 +20,7 @@
 //! sum/filters/<shard>/<hash>/<start>/   folder of the window filters of a day of that tenant
 //! cluster/clock                         no content; its modification time is the bucket's time
 //! cluster/time                          recent readings of that time
-//! cluster/periods                       retention periods that have held
+//! cluster/retention                     recent retention settings
 //! cluster/reserve                       space that a filesystem store keeps for commits
 //! cluster/id                            the id that ties volumes to this bucket
 //! ```
@@ -230,8 +230,8 @@ pub const CLOCK_KEY: &str = "cluster/clock";
 /// Key of the [`TimeRecord`](crate::TimeRecord).
 pub const TIME_KEY: &str = "cluster/time";
 
-/// Key of the [`PeriodRecord`](crate::PeriodRecord).
-pub const PERIODS_KEY: &str = "cluster/periods";
+/// Key of the [retention record](crate::Catalog::retention_record).
+pub const RETENTION_KEY: &str = "cluster/retention";
 
 /// Key of an object that is deleted to make room for commits on a full disk.
 pub const RESERVE_KEY: &str = "cluster/reserve";

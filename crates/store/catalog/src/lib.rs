@@ -52,8 +52,7 @@ pub use plan::{
     plan_moves, raise_cutoffs,
 };
 pub use records::{
-    Archived, ClusterId, DeleteInForce, DeleteLedger, DeleteStatus, PeriodRecord, PeriodState, Postdated, TimeRecord,
-    decode_delete_archive,
+    Archived, ClusterId, DeleteInForce, DeleteLedger, DeleteStatus, Postdated, TimeRecord, decode_delete_archive,
 };
 pub use recover::{Flaw, FlawKind};
 pub use repair::{Action, Repair, Step};

@@ -2,18 +2,17 @@
 //!
 //! - `cluster`: the id that ties the ingesters' volumes to the bucket.
 //! - `delete_ledger`, `losses`: all delete requests and losses, including those that roots have dropped.
-//! - `periods`, `time`: the retention periods and clock readings that compactors trust.
+//! - `retention`, `time`: the retention settings and clock readings that compactors trust.
 
 mod cluster;
 mod delete_ledger;
 mod losses;
-mod periods;
+mod retention;
 mod time;
 
 pub(crate) use self::cluster::{put_default, take_default};
 pub use self::{
     cluster::ClusterId,
     delete_ledger::{Archived, DeleteInForce, DeleteLedger, DeleteStatus, decode_delete_archive},
-    periods::{PeriodRecord, PeriodState},
     time::{Postdated, TimeRecord},
 };

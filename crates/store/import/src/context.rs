@@ -63,12 +63,8 @@ impl Context {
         Sorter::new(&self.settings.temp_dir, self.settings.budgets.sort_bytes)
     }
 
-    pub(crate) fn skald_retention(&self, tenant: &TenantId) -> Result<Retention> {
-        self.destination.retention(tenant)
-    }
-
     pub(crate) fn loki_retention(&self, tenant: &TenantId) -> Result<Retention> {
-        self.destination.retention_under(self.source.retention.as_ref(), tenant)
+        crate::settings::as_written(self.source.retention.as_ref(), tenant)
     }
 
     pub(crate) fn emit(&self, event: Event) {

@@ -2,11 +2,11 @@
 
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
 
-use skald_catalog::{Catalog, PeriodRecord};
-use skald_limits::{ChunkEncoding, LimitsTable, Period};
+use skald_catalog::Catalog;
+use skald_limits::{ChunkEncoding, LimitsTable};
 use skald_logql::Matcher;
 use skald_model::{TenantId, TimeRange, Timestamp};
-use skald_retention::{HeldPeriod, Keep, Retention};
+use skald_retention::{Keep, Retention, RetentionRecord, RuleSet, SelectorError};
 use skald_runtime::{Clock, MonotonicClock};
 use skald_segment::{Codec, TextFilters, WriterOptions};
 
@@ -117,8 +117,8 @@ pub struct Destination {
     pub ingesters: Option<Arc<dyn Ingesters>>,
     /// Its tenants' limits, for retention, compression, ingestion rules and the age of pushed rows.
     pub limits: LimitsTable,
-    /// The retention periods that have held in it.
-    pub periods: PeriodRecord,
+    /// Its recent retention settings.
+    pub retention_record: RetentionRecord,
     /// `compactor.retention_enabled`.
     pub retention_enabled: bool,
     /// `compactor.field_columns`.
@@ -157,7 +157,7 @@ impl Destination {
     /// # Errors
     /// If a rule is invalid.
     pub fn configured_retention(&self, tenant: &TenantId) -> Result<Retention> {
-        compile(self.retention_enabled.then_some(&self.limits), tenant, |period| Keep::from_period(period.0))
+        as_written(self.retention_enabled.then_some(&self.limits), tenant)
     }
 
     /// The retention rules by which the rows of a tenant may be left out.
@@ -165,20 +165,23 @@ impl Destination {
     /// # Errors
     /// If a rule is invalid.
     pub fn retention(&self, tenant: &TenantId) -> Result<Retention> {
-        self.retention_under(self.retention_enabled.then_some(&self.limits), tenant)
-    }
-
-    /// The same under other `limits`. Loki's may come from the same file, with the same mistake.
-    pub(crate) fn retention_under(&self, limits: Option<&LimitsTable>, tenant: &TenantId) -> Result<Retention> {
-        let held = HeldPeriod::from_parts(self.periods.of(tenant));
-        compile(limits, tenant, |period| held.for_removal(period))
+        if !self.retention_enabled {
+            return Ok(Retention::forever());
+        }
+        let configured = RuleSet::of(self.limits.for_tenant(tenant));
+        self.retention_record
+            .of(tenant)
+            .for_removal(&configured, Keep::Forever)
+            .map_err(|error| invalid(tenant, &error))
     }
 }
 
-/// Compiles a tenant's rules. `default` interprets its `retention_period`.
-fn compile(limits: Option<&LimitsTable>, tenant: &TenantId, default: impl Fn(Period) -> Keep) -> Result<Retention> {
+/// Compiles a tenant's rules in `limits`. Without limits, everything is kept.
+pub(crate) fn as_written(limits: Option<&LimitsTable>, tenant: &TenantId) -> Result<Retention> {
     let Some(table) = limits else { return Ok(Retention::forever()) };
-    let limits = table.for_tenant(tenant);
-    Retention::with_default(limits, default(limits.retention_period))
-        .map_err(|error| ImportError::Retention(format!("{tenant}: {error}")))
+    Retention::new(table.for_tenant(tenant)).map_err(|error| invalid(tenant, &error))
+}
+
+fn invalid(tenant: &TenantId, error: &SelectorError) -> ImportError {
+    ImportError::Retention(format!("{tenant}: {error}"))
 }

@@ -42,7 +42,7 @@ pub(crate) struct Target {
     pub(crate) finished_deletes: Vec<DeleteRequest>,
     /// Number up to which Skald's delete requests are applied.
     pub(crate) deletes_applied: u64,
-    /// Skald's retention for the tenant.
+    /// Skald's configured retention for the tenant, which gives its sections their classes.
     pub(crate) retention: Retention,
 }
 
@@ -106,7 +106,7 @@ impl Snapshot {
         entries.extend(self.unfolded.get(tenant).into_iter().flatten());
         let mut compared = CommitVector::new();
         entries.iter().for_each(|entry| compared.merge(&entry.section.sources));
-        let (compared, retention) = (Arc::new(compared), context.skald_retention(tenant)?);
+        let (compared, retention) = (Arc::new(compared), context.destination.configured_retention(tenant)?);
         let deletes_applied = deletes_applied(root, tenant);
         let identity = Identity::new(context.destination.limits.for_tenant(tenant));
 

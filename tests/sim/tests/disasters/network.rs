@@ -342,6 +342,14 @@ impl CompactorApi for Connection<dyn CompactorApi> {
     async fn run_share(&self, request: pb::RunShareRequest) -> Result<pb::RunShareResponse, RpcError> {
         self.call(|compactor| async move { compactor.run_share(request).await }).await
     }
+
+    async fn pending_retention(&self) -> Result<Vec<pb::PendingChange>, RpcError> {
+        self.call(|compactor| async move { compactor.pending_retention().await }).await
+    }
+
+    async fn apply_retention(&self, request: pb::ApplyRetentionRequest) -> Result<(), RpcError> {
+        self.call(|compactor| async move { compactor.apply_retention(request).await }).await
+    }
 }
 
 #[async_trait]

@@ -7,7 +7,7 @@ use std::{ops::Range, time::Duration};
 
 use crate::{
     line::{Filter, Line},
-    scenario::Scenario,
+    scenario::{Mistake, Scenario},
 };
 
 /// Time that a compactor has to announce a cutoff, from the moment that its root is in the bucket.
@@ -61,15 +61,25 @@ pub(crate) struct Bounds<'a> {
     pub(crate) may: Vec<&'a Line>,
 }
 
+/// The course of a mistake, in wall time.
+struct Mistaken {
+    mistake: Mistake,
+    /// While any process may have it.
+    somewhere: Range<i64>,
+    /// While all have it.
+    everywhere: Range<i64>,
+}
+
 pub(crate) struct Reference {
     scenario: Scenario,
     lines: Vec<Pushed>,
     removals: Vec<(Removal, Request)>,
+    mistakes: Vec<Mistaken>,
 }
 
 impl Reference {
     pub(crate) fn new(scenario: Scenario) -> Self {
-        Self { scenario, lines: Vec::new(), removals: Vec::new() }
+        Self { scenario, lines: Vec::new(), removals: Vec::new(), mistakes: Vec::new() }
     }
 
     /// The number of the next line.
@@ -133,6 +143,37 @@ impl Reference {
         }
     }
 
+    pub(crate) fn begin_mistake(&mut self, mistake: Mistake, now: i64) {
+        self.mistakes.push(Mistaken { mistake, somewhere: now..i64::MAX, everywhere: i64::MAX..i64::MAX });
+    }
+
+    /// Notes that all processes have the last mistake.
+    pub(crate) fn settle_mistake(&mut self, now: i64) {
+        self.last_mistake().everywhere.start = now;
+    }
+
+    /// Notes that the first process may have lost it.
+    pub(crate) fn undo_mistake(&mut self, now: i64) {
+        self.last_mistake().everywhere.end = now;
+    }
+
+    /// Notes that none has it.
+    pub(crate) fn end_mistake(&mut self, now: i64) {
+        self.last_mistake().somewhere.end = now;
+    }
+
+    fn last_mistake(&mut self) -> &mut Mistaken {
+        self.mistakes.last_mut().expect("a mistake has begun")
+    }
+
+    /// The settings that a query may meet: the right ones as `None`, and mistakes.
+    fn settings(&self, query: &Range<i64>) -> impl Iterator<Item = Option<Mistake>> {
+        let is_mistaken =
+            self.mistakes.iter().any(|it| it.everywhere.start <= query.start && query.end < it.everywhere.end);
+        let met = self.mistakes.iter().filter(|it| it.somewhere.start <= query.end && query.start <= it.somewhere.end);
+        met.map(|it| Some(it.mistake)).chain((!is_mistaken).then_some(None))
+    }
+
     /// The bounds of a query that was asked and answered at the ends of `query`.
     pub(crate) fn bounds(&self, tenant: &str, query: &Range<i64>) -> Bounds<'_> {
         let of_tenant = self.lines.iter().filter(|pushed| pushed.line.tenant == tenant);
@@ -147,16 +188,23 @@ impl Reference {
             let came_later = removal.is_cutoff || pushed.last_sent_at < request.sent_at;
             came_later && request.binds(query) && removal.covers(&pushed.line)
         };
-        pushed.request.may_affect(query) && self.expiry(&pushed.line) >= query.start && !self.removals.iter().any(hides)
+        let may_keep = self.settings(query).any(|mistake| self.expiry(&pushed.line, mistake) >= query.start);
+        pushed.request.may_affect(query) && may_keep && !self.removals.iter().any(hides)
     }
 
     fn must_see(&self, pushed: &Pushed, query: &Range<i64>) -> bool {
         let may_hide =
             |(removal, request): &(Removal, Request)| request.may_affect(query) && removal.covers(&pushed.line);
-        pushed.request.binds(query) && self.expiry(&pushed.line) > query.end && !self.removals.iter().any(may_hide)
+        // Only the compactors know where a size cuts.
+        let keeps =
+            |mistake| !matches!(mistake, Some(Mistake::Size(_))) && self.expiry(&pushed.line, mistake) > query.end;
+        // A mistake that lengthens a period brings back no line that the right settings have removed.
+        pushed.request.binds(query)
+            && self.settings(query).chain([None]).all(keeps)
+            && !self.removals.iter().any(may_hide)
     }
 
-    fn expiry(&self, line: &Line) -> i64 {
-        line.timestamp + self.scenario.period_of(line).as_nanos() as i64
+    fn expiry(&self, line: &Line, mistake: Option<Mistake>) -> i64 {
+        line.timestamp + Scenario { mistake, ..self.scenario }.period_of(line).as_nanos() as i64
     }
 }

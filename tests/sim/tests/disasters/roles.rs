@@ -203,6 +203,7 @@ impl Start {
                 merge: environment.scenario.merge_policy(),
                 retention_enabled: true,
                 retention_interval: GRACE / 2,
+                retention_delay: environment.scenario.retention_delay,
                 delete_cancel_period: GRACE / 2,
                 delete_settle: FLUSHED_AFTER,
                 interval: Duration::from_secs(environment.scenario.zones as u64),

@@ -41,6 +41,17 @@ pub(crate) enum Demotion {
     Sometimes,
 }
 
+/// A change of retention that is taken back.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Mistake {
+    Period(Duration),
+    /// A further rule, of the highest priority.
+    Rule(Label, &'static str, Duration),
+    Size(u64),
+    /// The rules are gone, as with an empty overrides file, and another period applies.
+    NoRules(Duration),
+}
+
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scenario {
     pub(crate) replication_factor: usize,
@@ -55,6 +66,10 @@ pub(crate) struct Scenario {
     pub(crate) rules: usize,
     /// Whether [`MISTAKEN_RULE`] applies to the processes that start.
     pub(crate) has_mistaken_rule: bool,
+    /// It applies to the processes that start.
+    pub(crate) mistake: Option<Mistake>,
+    /// Zero, unless a history is about mistakes: otherwise none would last long enough to remove a line.
+    pub(crate) retention_delay: Duration,
     pub(crate) has_size_limit: bool,
     pub(crate) has_deletes: bool,
     pub(crate) demotion: Demotion,
@@ -123,6 +138,8 @@ impl Scenario {
             is_zone_aware: false,
             heartbeat_timeout: Duration::from_secs(4),
             has_mistaken_rule: false,
+            mistake: None,
+            retention_delay: Duration::ZERO,
             history_age: None,
             rules: rng.random_range(0..=RULES.len()),
             has_size_limit: rng.random_ratio(1, 5),
@@ -148,7 +165,7 @@ impl Scenario {
         let names = Vec::from_iter(demotes.then(|| Label::Pod.name().to_owned()));
         let rules = RULES[..self.rules].iter().chain(self.has_mistaken_rule.then_some(&MISTAKEN_RULE));
         let defaults = Limits::default();
-        Limits {
+        let mut limits = Limits {
             reject_old_samples: false,
             max_entries_limit_per_query: 100_000,
             split_queries_by_interval: if self.splits_queries {
@@ -161,13 +178,29 @@ impl Scenario {
             retention_size: ByteSize(if self.has_size_limit { RETENTION_SIZE } else { 0 }),
             demote_labels: DemoteLabels { names, ..DemoteLabels::default() },
             ..defaults
+        };
+        match self.mistake {
+            Some(Mistake::Period(period)) => limits.retention_period = Period(period),
+            Some(Mistake::Rule(label, value, period)) => {
+                limits.retention_stream.push(rule((9, &(label, value, period))))
+            }
+            Some(Mistake::Size(bytes)) => limits.retention_size = ByteSize(bytes),
+            Some(Mistake::NoRules(period)) => {
+                (limits.retention_period, limits.retention_stream) = (Period(period), vec![])
+            }
+            None => {}
         }
+        limits
     }
 
     /// The age at which `line` expires.
     pub(crate) fn period_of(&self, line: &Line) -> Duration {
         let rule = RULES[..self.rules].iter().rfind(|(label, value, _)| line.value(*label) == *value);
-        rule.map_or(DEFAULT_PERIOD, |(_, _, period)| *period)
+        match (self.mistake, rule) {
+            (Some(Mistake::NoRules(period)), _) | (Some(Mistake::Period(period)), None) => period,
+            (Some(Mistake::Rule(label, value, period)), _) if line.value(label) == value => period,
+            _ => rule.map_or(DEFAULT_PERIOD, |(_, _, period)| *period),
+        }
     }
 
     pub(crate) fn merge_policy(&self) -> MergePolicy {

@@ -1015,8 +1015,15 @@ paths:
       summary: Preview the effect of retention, by tenant
       x-roles: [compactor]
       parameters: [{name: at, in: query, schema: {type: string}, description: "Time to preview. Default: now."}]
-      responses: {"200": {description: "Lines and bytes that would be removed and kept, the `oldest` line that stays, and the `cutoff` of retention by size. For a filesystem store also the `disk`. A `warning` tells of a nearly full disk, or of lines that could not be read.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      responses: {"200": {description: "Lines and bytes that would be removed and kept, the `oldest` line that stays, the `cutoff` of retention by size, and the `pending` changes, each with its ID in `change`, its `removal_at`, and its `cause`: `changed`, `undone`, or `unrecorded` if the earlier settings are unknown. For a filesystem store also the `disk`. A `warning` tells of a nearly full disk, or of lines that could not be read.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {}, status: 200}]
+    post:
+      tags: [Cluster operations]
+      summary: Apply pending changes of retention now, in all compactors
+      x-roles: [compactor]
+      parameters: [{name: changes, in: query, required: true, schema: {type: string}, description: "IDs of changes from the preview, separated by commas."}]
+      responses: {"204": {description: "The compactors remove the hidden lines in their next round."}, "400": {$ref: "#/components/responses/wrong"}, "409": {description: "An ID does not name the current settings. Nothing is applied."}, "503": {description: "Another compactor has failed, or has other settings. The request can be repeated."}}
+      x-examples: [{params: {changes: 3f9a0c11d2e4}, status: 409}]
 
   /ring:
     x-needs: operate

@@ -83,6 +83,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         // Cannot fail: only this role sets it, and each role is added once.
         let _ = process.trusted_time.set(compactor.trusted_time().await);
     }
+    let _ = shared.peers.compactor.set(compactor.peer_api());
     process.mount.grpc.add_service(compactor_server(compactor.peer_api()));
     shared.await_contact(&process.lifecycle);
     let readiness = (Arc::clone(&shared), process.lifecycle.clone());

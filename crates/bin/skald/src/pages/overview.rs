@@ -8,14 +8,17 @@ use skald_wire::pb::TenantStored;
 
 use super::{
     figures::{size, sums_by},
-    refusals,
+    pending_retention, refusals,
 };
 use crate::{installation::SLOW_BUILD, process::StatusRow, shared::Shared};
 
 pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>, of_roles: Vec<StatusRow>) -> Markup {
     let need = Default::default();
-    let (stored, refusals) =
-        tokio::join!(crate::all_tenants::stored(&shared, &need), refusals::render(Arc::clone(&shared)));
+    let (stored, refusals, pending) = tokio::join!(
+        crate::all_tenants::stored(&shared, &need),
+        refusals::render(Arc::clone(&shared)),
+        pending_retention::describe(&shared)
+    );
     let rows = skald_runtime::blocking(move || {
         let (config, metrics) = (&shared.config, metrics.encode());
         let mut rows = vec![("Health", health(&shared))];
@@ -28,6 +31,7 @@ pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>, of_roles: Vec<
             rows.push(("Disk of the store", disk(directory)));
         }
         rows.push(("Retention", retention(config, &shared.limits.current(), &metrics)));
+        rows.extend(pending.map(|text| ("Pending removal", text)));
         rows.push(("Oldest line", stored.map_or_else(|reason| format!("Unknown: {reason}"), |all| oldest(&all))));
         rows.push(("Refused here", refused(config, &metrics)));
         rows.extend(SLOW_BUILD.map(|warning| ("Build", warning.to_owned())));

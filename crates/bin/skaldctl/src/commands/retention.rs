@@ -1,6 +1,7 @@
 //! `retention preview`: shows how much data each tenant's retention periods and sizes would remove.
+//! `retention apply`: ends the delay of pending changes.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use anstyle::Style;
 use jiff::tz::TimeZone;
@@ -8,12 +9,15 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::{
-    cli::RetentionPreviewArgs,
+    cli::{RetentionApplyArgs, RetentionPreviewArgs},
     palette::Palette,
     session::Session,
     table::{self, Align},
     time::rfc3339_millis,
 };
+
+/// Changes in one request, whose URL must pass proxies.
+const CHANGES_PER_REQUEST: usize = 200;
 
 #[derive(Debug, Deserialize)]
 struct Preview {
@@ -32,6 +36,15 @@ struct Tenant {
     /// In seconds since the epoch, like `cutoff`.
     oldest: Option<f64>,
     cutoff: Option<f64>,
+    #[serde(default)]
+    pending: Vec<Pending>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Pending {
+    change: String,
+    removal_at: f64,
+    cause: String,
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize, Serialize)]
@@ -48,19 +61,47 @@ pub(crate) async fn preview(session: &Session, args: &RetentionPreviewArgs) -> a
     let at = session.now.saturating_add(i64::try_from(args.after.as_nanos()).unwrap_or(i64::MAX));
     let params = vec![("at", (at / 1_000_000_000).to_string())];
     let preview: Preview = session.client.get("compactor/retention", params).await?;
-    let records = preview.tenants.iter().map(|Tenant { tenant, removed, kept, oldest, cutoff }| {
+    let records = preview.tenants.iter().map(|Tenant { tenant, removed, kept, oldest, cutoff, pending }| {
+        let pending = Vec::from_iter(pending.iter().map(|Pending { change, removal_at, cause }| {
+            json!({"change": change, "removal_at": time(Some(*removal_at), &session.zone), "cause": cause})
+        }));
         let [oldest, cutoff] = [oldest, cutoff].map(|seconds| time(*seconds, &session.zone));
-        json!({"tenant": tenant, "goes": removed, "stays": kept, "oldest": oldest, "cutoff": cutoff})
+        json!({"tenant": tenant, "goes": removed, "stays": kept, "oldest": oldest, "cutoff": cutoff, "pending": pending})
     });
     session.print(records, text(&preview, session.palette, &session.zone))?;
     let removed: u64 = preview.tenants.iter().map(|tenant| tenant.removed.stored_bytes).sum();
     let when = if args.after == Duration::ZERO { "now".to_owned() } else { rfc3339_millis(at, &session.zone) };
     let off = if preview.enabled { "" } else { "; compactor.retention_enabled is false, so nothing does" };
     session.notes.print(&format!("{} would go by {when}{off}", table::bytes(removed)));
+    let changes = BTreeSet::from_iter(pending(&preview).map(|(_, pending)| pending.change.as_str()));
+    if !changes.is_empty() {
+        session.notes.print(&format!(
+            "the lines that a pending change hides come back if you undo it in time; to remove them now, run `skaldctl \
+             retention apply {}`",
+            Vec::from_iter(changes).join(" ")
+        ));
+    }
     if let Some(warning) = &preview.warning {
         session.notes.print(warning);
     }
     Ok(())
+}
+
+/// Runs `retention apply`.
+///
+/// # Errors
+/// If a change is unknown, or a compactor fails.
+pub(crate) async fn apply(session: &Session, args: &RetentionApplyArgs) -> anyhow::Result<()> {
+    for changes in args.changes.chunks(CHANGES_PER_REQUEST) {
+        session.client.post_with("compactor/retention", &vec![("changes", changes.join(","))]).await?;
+    }
+    session.notes.print("applied: the compactors remove the hidden lines in their next round");
+    Ok(())
+}
+
+/// The pending changes, each with its tenant.
+fn pending(preview: &Preview) -> impl Iterator<Item = (&str, &Pending)> {
+    preview.tenants.iter().flat_map(|tenant| tenant.pending.iter().map(|pending| (tenant.tenant.as_str(), pending)))
 }
 
 fn time(seconds: Option<f64>, zone: &TimeZone) -> Option<String> {
@@ -92,7 +133,22 @@ fn text(preview: &Preview, palette: Palette, zone: &TimeZone) -> String {
         ]
     };
     let rows: Vec<_> = preview.tenants.iter().map(row).collect();
-    table::render(&headings, &rows, palette.heading())
+    let mut text = table::render(&headings, &rows, palette.heading());
+    let row = |(tenant, pending): (&str, &Pending)| {
+        let cause = match pending.cause.as_str() {
+            "unrecorded" => "no record of earlier settings",
+            "undone" => "a change was undone",
+            _ => "the settings have changed",
+        };
+        let [tenant, change, cause] = [tenant, &pending.change, cause].map(|text| plain(text.to_owned()));
+        vec![tenant, change, moment(Some(pending.removal_at)), cause]
+    };
+    let rows: Vec<_> = pending(preview).map(row).collect();
+    if !rows.is_empty() {
+        let headings = ["TENANT", "PENDING CHANGE", "REMOVES LINES AT", "CAUSE"].map(|name| (name, Align::Left));
+        text += &format!("\n{}", table::render(&headings, &rows, palette.heading()));
+    }
+    text
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use super::Keep;
 
 #[derive(Debug)]
 pub(super) struct Rule {
+    pub(super) selector: String,
     pub(super) matchers: Vec<Matcher>,
     pub(super) priority: i64,
     pub(super) keep: Keep,
@@ -40,8 +41,10 @@ struct Requiring {
 }
 
 impl Table {
-    pub(super) fn new(default: Keep, mut rules: Vec<Rule>) -> Self {
+    /// No period of the table is longer than `age_max`.
+    pub(super) fn new(default: Keep, mut rules: Vec<Rule>, age_max: Keep) -> Self {
         rules.sort_by(|a, b| b.priority.cmp(&a.priority).then(a.keep.cmp(&b.keep)));
+        rules.iter_mut().for_each(|rule| rule.keep = rule.keep.min(age_max));
         let (mut by_name, mut others) = (BTreeMap::<_, Requiring>::new(), Vec::new());
         for (index, rule) in rules.iter().enumerate() {
             let required = rule.matchers.iter().find_map(|matcher| Some((matcher.name(), only_values(matcher)?)));
@@ -56,7 +59,7 @@ impl Table {
         for requiring in by_name.values_mut() {
             requiring.longest_first.sort_by_key(|&index| Reverse(rules[index].keep));
         }
-        Self { default, rules, by_name, others }
+        Self { default: default.min(age_max), rules, by_name, others }
     }
 
     /// Returns the period of each rule and the default one.
@@ -91,7 +94,7 @@ impl Table {
     pub(super) fn shortest_by_metadata(&self, is_tested: impl Fn(&str) -> bool) -> Keep {
         let (mut shortest, mut longest_before, mut has_tested) = (Keep::Forever, Keep::SHORTEST, false);
         for (index, keep) in self.periods().enumerate() {
-            let matchers = self.rules.get(index).map_or(&[][..], |rule| &rule.matchers);
+            let matchers = self.matchers_at(index);
             has_tested |= matchers.iter().any(|matcher| is_tested(matcher.name()));
             // A value may make an earlier rule match, or this one fail.
             if has_tested || longest_before > keep || matchers.iter().any(Matcher::matches_empty) {
@@ -100,6 +103,31 @@ impl Table {
             longest_before = longest_before.max(keep);
         }
         shortest
+    }
+
+    /// Returns the shortest period that this table may give a line to which the `earlier` table gives a longer one. It
+    /// errs towards a shortening, since only equal selectors and disjoint values show which rules cannot share a line.
+    pub(super) fn shortened_period(&self, earlier: &Self) -> Option<Keep> {
+        let (last_then, last_now) = (self.last_deciding_in(earlier), earlier.last_deciding_in(self));
+        let shortens = |now: usize| {
+            (0..=last_then[now]).any(|then| {
+                let (matchers, others) = (self.matchers_at(now), earlier.matchers_at(then));
+                now <= last_now[then]
+                    && self.period_at(now) < earlier.period_at(then)
+                    && !excludes(matchers, others)
+                    && !excludes(others, matchers)
+            })
+        };
+        (0..=self.rules.len()).filter(|&now| shortens(now)).map(|now| self.period_at(now)).min()
+    }
+
+    /// Returns for each rule and for the default the last index in `other` that can decide for the same line. A rule of
+    /// `other` with the same selector matches that line too.
+    fn last_deciding_in(&self, other: &Self) -> Vec<usize> {
+        let first: HashMap<&str, usize> =
+            other.rules.iter().enumerate().rev().map(|(index, rule)| (rule.selector.as_str(), index)).collect();
+        let same = self.rules.iter().map(|rule| first.get(rule.selector.as_str()).copied());
+        same.chain([None]).map(|index| index.unwrap_or(other.rules.len())).collect()
     }
 
     /// Returns the index of the first rule that matches whatever the unknown values are, or else the number of rules.
@@ -120,4 +148,18 @@ impl Table {
     fn period_at(&self, index: usize) -> Keep {
         self.rules.get(index).map_or(self.default, |rule| rule.keep)
     }
+
+    fn matchers_at(&self, index: usize) -> &[Matcher] {
+        self.rules.get(index).map_or(&[], |rule| &rule.matchers)
+    }
+}
+
+/// Returns true if one of `matchers` requires values that one of `others` rejects.
+fn excludes(matchers: &[Matcher], others: &[Matcher]) -> bool {
+    matchers.iter().any(|matcher| {
+        let mut same_name = others.iter().filter(|other| other.name() == matcher.name());
+        same_name.any(|other| {
+            only_values(matcher).is_some_and(|values| values.iter().all(|value| !other.matches_bytes(value.as_bytes())))
+        })
+    })
 }

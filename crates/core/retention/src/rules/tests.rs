@@ -1,5 +1,8 @@
+mod changes;
+
 use skald_limits::{Period, StreamRetention};
-use skald_model::{Rows, RowsBuilder};
+use skald_logql::parse_matchers;
+use skald_model::{DEMOTED_VALUE, Rows, RowsBuilder};
 
 use super::*;
 use crate::Visible;

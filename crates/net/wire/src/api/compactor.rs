@@ -1,4 +1,4 @@
-//! The contract between compactors, see `proto/compactor.proto`.
+//! The contract of compactors, see `proto/compactor.proto`.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// Interface of a compactor for the others.
+/// Interface of a compactor for other processes.
 #[async_trait]
 pub trait CompactorApi: Send + Sync + 'static {
     /// Merges a part of the caller's job. On success all packs are in the bucket. A failure leaves only orphans.
@@ -23,6 +23,12 @@ pub trait CompactorApi: Send + Sync + 'static {
 
     /// Runs the callee's share of a forced round. The round goes on if the call is dropped.
     async fn run_share(&self, request: pb::RunShareRequest) -> Result<pb::RunShareResponse, RpcError>;
+
+    /// Lists the pending changes of retention that will remove stored rows.
+    async fn pending_retention(&self) -> Result<Vec<pb::PendingChange>, RpcError>;
+
+    /// Ends the delay of changes of retention in the callee.
+    async fn apply_retention(&self, request: pb::ApplyRetentionRequest) -> Result<(), RpcError>;
 }
 
 /// gRPC client of a compactor.
@@ -45,6 +51,15 @@ impl CompactorApi for CompactorGrpc {
     async fn run_share(&self, request: pb::RunShareRequest) -> Result<pb::RunShareResponse, RpcError> {
         Ok(self.0.clone().run_share(request).await?.into_inner())
     }
+
+    async fn pending_retention(&self) -> Result<Vec<pb::PendingChange>, RpcError> {
+        Ok(self.0.clone().pending_retention(pb::PendingRetentionRequest {}).await?.into_inner().changes)
+    }
+
+    async fn apply_retention(&self, request: pb::ApplyRetentionRequest) -> Result<(), RpcError> {
+        self.0.clone().apply_retention(request).await?;
+        Ok(())
+    }
 }
 
 /// Serves `api` over gRPC.
@@ -65,5 +80,20 @@ impl Compactor for Adapter {
 
     async fn run_share(&self, request: Request<pb::RunShareRequest>) -> Result<Response<pb::RunShareResponse>, Status> {
         Ok(Response::new(self.0.run_share(request.into_inner()).await?))
+    }
+
+    async fn pending_retention(
+        &self,
+        _: Request<pb::PendingRetentionRequest>,
+    ) -> Result<Response<pb::PendingRetentionResponse>, Status> {
+        Ok(Response::new(pb::PendingRetentionResponse { changes: self.0.pending_retention().await? }))
+    }
+
+    async fn apply_retention(
+        &self,
+        request: Request<pb::ApplyRetentionRequest>,
+    ) -> Result<Response<pb::ApplyRetentionResponse>, Status> {
+        self.0.apply_retention(request.into_inner()).await?;
+        Ok(Response::new(pb::ApplyRetentionResponse {}))
     }
 }

@@ -1,6 +1,6 @@
 //! State, error responses and time formats shared by the routes.
 
-use std::{str::FromStr, time::Duration};
+use std::{str::FromStr, sync::Arc, time::Duration};
 
 use axum::http::StatusCode;
 use serde::{Serialize, Serializer};
@@ -8,7 +8,7 @@ use skald_model::Timestamp;
 use skald_server::ApiError;
 
 use super::requests::RequestStore;
-use crate::{deletions::Deletions, error::CompactError, rules::LimitsOf, sizes::Sizes};
+use crate::{deletions::Deletions, error::CompactError, recorder::Recorder, rules::LimitsOf, sizes::Sizes};
 
 /// State of the routes.
 pub(crate) struct Api {
@@ -16,6 +16,7 @@ pub(crate) struct Api {
     pub(crate) deletions: Deletions,
     pub(crate) limits: LimitsOf,
     pub(crate) sizes: Sizes,
+    pub(crate) recorder: Arc<Recorder>,
     pub(crate) memory: skald_memory::Memory,
     /// `compactor.retention_enabled`
     pub(crate) retention_enabled: bool,

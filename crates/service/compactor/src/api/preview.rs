@@ -9,10 +9,11 @@ use axum::{
     extract::{Query, State},
 };
 use serde::{Deserialize, Serialize};
-use skald_catalog::{Catalog, Content, Cutoffs, Entry};
+use skald_catalog::{Catalog, Content, Entry};
 use skald_memory::Memory;
 use skald_model::{TenantId, Timestamp};
 use skald_retention::Visible;
+use skald_runtime::blocking;
 use skald_server::ApiError;
 
 use self::count::Kept;
@@ -20,9 +21,10 @@ use super::common::{Api, Seconds, bad_request, bad_time, catalog_error, parse_ti
 use crate::{
     disk::DiskSpace,
     error::CompactError,
-    periods::Periods,
+    pending,
+    rule_sets::RuleSets,
     rules::{Fate, fate, keeps_all},
-    sizes::LIMIT_SUSPENDED,
+    sizes::{LIMIT_SUSPENDED, Plan},
     time::Now,
 };
 
@@ -50,6 +52,7 @@ pub(super) async fn retention(
     State(api): State<Arc<Api>>,
     Query(params): Query<Params>,
 ) -> Result<Json<Preview>, ApiError> {
+    api.recorder.tick().await;
     let now = match params.at.as_str() {
         "" => api.requests.time().await.map_err(catalog_error)?,
         at => Now::at(parse_time(at).ok_or_else(|| bad_request(bad_time("at")))?),
@@ -57,12 +60,21 @@ pub(super) async fn retention(
     let at = now.reading;
     let content = api.requests.content().await.map_err(catalog_error)?;
     let catalog = api.requests.catalog();
-    let cutoffs = api.sizes.cutoffs(catalog, &content, now).await.map_err(catalog_error)?;
+    let plan = api.sizes.cutoffs(catalog, &content, Plan::of(content.root()), now).await.map_err(catalog_error)?;
     let disk = api.sizes.disk().await;
-    let (tenants, unreadable) =
-        preview(catalog, &api.memory, &content, &cutoffs, &api.sizes.periods, at).await.map_err(catalog_error)?;
+    let (mut tenants, unreadable) =
+        preview(catalog, &api.memory, &content, &plan, &api.sizes.rule_sets, at).await.map_err(catalog_error)?;
+    let record = api.sizes.rule_sets.record();
+    let changes = blocking(move || pending::find(&record, &content, &plan.pending)).await;
+    for change in changes.map_err(CompactError::from_blocking).map_err(catalog_error)? {
+        if let Some(tenant) = tenants.get_mut(&change.tenant) {
+            let (removal_at, cause) = (Seconds(change.removal_at), change.cause.name());
+            tenant.pending.push(Pending { change: change.id, removal_at, cause });
+        }
+    }
+    let (tenants, policy) = (tenants.into_values().collect(), api.sizes.disk_policy);
     let is_suspended =
-        api.sizes.disk_policy.limit > 0 && api.sizes.is_full_of_other_files(catalog).await.map_err(catalog_error)?;
+        policy.limit > 0 && api.sizes.is_full_of_other_files(catalog, policy).await.map_err(catalog_error)?;
     let warnings = [
         (unreadable > 0).then(|| {
             format!("{unreadable} lines cannot be read, and are counted as staying; run skaldctl bucket verify")
@@ -95,10 +107,20 @@ struct TenantPreview {
     /// Lines before this time go because of a size.
     #[serde(skip_serializing_if = "Option::is_none")]
     cutoff: Option<Seconds>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pending: Vec<Pending>,
 }
 
-/// Computes the effect of the configured periods and of `cutoffs` on `content` at `now`, even if retention is disabled or a
-/// period has yet to hold. Also returns the number of rows that could not be decided.
+/// A change of the settings that may hide lines of a tenant, and removes none yet.
+#[derive(Debug, Serialize)]
+struct Pending {
+    change: String,
+    removal_at: Seconds,
+    cause: &'static str,
+}
+
+/// Computes the effect of the configured periods and of `plan` on `content` at `now`, even if retention is disabled or a
+/// change is pending. Also returns the number of rows that could not be decided.
 ///
 /// Rows count as soon as queries hide them, although the compactor may remove them later. The bytes of a section are
 /// divided in proportion to its rows.
@@ -106,18 +128,18 @@ async fn preview(
     catalog: &Catalog,
     memory: &Memory,
     content: &Content,
-    cutoffs: &Cutoffs,
-    periods: &Periods,
+    plan: &Plan,
+    rule_sets: &RuleSets,
     now: Timestamp,
-) -> Result<(Vec<TenantPreview>, u64), CompactError> {
+) -> Result<(BTreeMap<TenantId, TenantPreview>, u64), CompactError> {
     let mut tenants: BTreeMap<&TenantId, _> = BTreeMap::new();
     let mut unclear = Vec::new();
     for entry in content.entries() {
         let id = entry.tenant();
-        let cutoff = cutoffs.get(id).copied();
+        let cutoff = plan.hidden_before(id);
         let since = cutoff.unwrap_or(Timestamp::MIN);
         let (rules, visible, tenant) = tenants.entry(id).or_insert_with(|| {
-            let rules = periods.configured(id);
+            let rules = rule_sets.configured(id);
             let visible = Arc::new(Visible::new(rules.clone(), now, Vec::new()).cut_off(since));
             (
                 rules,
@@ -140,7 +162,7 @@ async fn preview(
             tenant.add(entry, kept.unwrap_or(Kept::all_of(entry)));
         }
     }
-    Ok((tenants.into_values().map(|(.., tenant)| tenant).collect(), unreadable))
+    Ok((tenants.into_iter().map(|(id, (.., tenant))| (id.clone(), tenant)).collect(), unreadable))
 }
 
 impl TenantPreview {

@@ -18,8 +18,9 @@ use crate::{
     error::CompactError,
     inspect::{Damage, inspect},
     metrics::CompactorMetrics,
-    periods::{PeriodRecorder, Periods},
+    recorder::Recorder,
     rewrite::{Group, Rewriter},
+    rule_sets::RuleSets,
     rules::{LimitsOf, Rules},
     sizes::Sizes,
     state::CatalogState,
@@ -48,8 +49,8 @@ pub(crate) struct Context {
     /// The settings as they were given.
     pub(crate) configured: Arc<CompactorConfig>,
     pub(crate) limits: LimitsOf,
-    pub(crate) periods: Periods,
-    pub(crate) period_recorder: Arc<PeriodRecorder>,
+    pub(crate) rule_sets: RuleSets,
+    pub(crate) recorder: Arc<Recorder>,
     pub(crate) metrics: CompactorMetrics,
     /// Used for object keys and merge plans, never for expiry.
     pub(crate) wall_clock: Clock,
@@ -103,7 +104,7 @@ impl Context {
         let root = self.state.view().root();
         Rules::new(
             &self.limits,
-            &self.periods,
+            &self.rule_sets,
             &self.config,
             self.now(),
             self.deletes.in_force(root),

@@ -26,7 +26,7 @@ pub(crate) async fn is_harmless(context: &Context) -> bool {
     let followed_at = now.reading.later_by(TrustedTime::HOLD);
     let mut horizons = HashMap::new();
     context.stored_sections().iter().all(|entry| {
-        let horizon = || context.periods.configured(entry.tenant()).shortest().since(followed_at);
+        let horizon = || context.rule_sets.configured(entry.tenant()).shortest().since(followed_at);
         entry.section.tmin >= *horizons.entry(entry.tenant().clone()).or_insert_with(horizon)
     })
 }

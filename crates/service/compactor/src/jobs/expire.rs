@@ -15,7 +15,7 @@ use std::{
 
 use skald_catalog::{Change, Entry, EntryKey, kept_after};
 use skald_model::{TenantId, Timestamp};
-use skald_retention::{Keep, Retention};
+use skald_retention::{Keep, Retention, RetentionRecord};
 use skald_segment::Streams;
 
 use super::context::Context;
@@ -32,6 +32,8 @@ use crate::{
 /// Applies retention.
 pub(crate) struct ExpireJob {
     schedule: Schedule,
+    /// The record at the last run.
+    seen: Arc<RetentionRecord>,
     /// Cache for sections without a class under the current rules, with the fingerprint of the rules.
     expiries: HashMap<EntryKey, (u64, Expiry)>,
 }
@@ -81,26 +83,29 @@ fn is_worth_cutting(entry: &Entry, cutoff: Timestamp, forced: bool) -> bool {
 
 impl ExpireJob {
     pub(crate) fn new(config: &CompactorConfig) -> Self {
-        Self { schedule: Schedule::every(config.retention_interval), expiries: HashMap::new() }
+        Self { schedule: Schedule::every(config.retention_interval), seen: Arc::default(), expiries: HashMap::new() }
     }
 
-    /// Removes expired rows from the catalog if a round is due or `forced`. Returns `None` if there are none.
+    /// Removes expired rows from the catalog if a round is due or `forced`, or if the settings have changed. Returns
+    /// `None` if there are none.
     pub(crate) async fn run(
         &mut self,
         context: &mut Context,
         forced: bool,
     ) -> Result<Option<FoldSummary>, CompactError> {
-        let due = forced || self.schedule.is_due(context.clock.now());
+        let due =
+            forced || self.schedule.is_due(context.clock.now()) || context.rule_sets.has_changed_since(&self.seen);
         if !context.config.retention_enabled || !due {
             return Ok(None);
         }
         self.schedule.restart(context.clock.now());
+        self.seen = context.rule_sets.record();
         let base = context.state.content();
         let mut rules: HashMap<TenantId, Retention> = HashMap::new();
         let own: Vec<&Entry> = base.entries().filter(|entry| context.division.owns_day(&entry.section.key)).collect();
         for entry in &own {
             if !rules.contains_key(entry.tenant()) {
-                rules.insert(entry.tenant().clone(), context.periods.for_removal(entry.tenant()));
+                rules.insert(entry.tenant().clone(), context.rule_sets.for_removal(entry.tenant()));
             }
         }
         if base.root().cutoffs.is_empty() && rules.values().all(|retention| retention.shortest() == Keep::Forever) {

@@ -1,7 +1,8 @@
 //! Disk reclamation: frees the disk of a filesystem store, before ingesters refuse pushes.
 //!
 //! It takes the cheapest step that helps, deletes what that has replaced, and measures again: garbage, then expired
-//! rows, then copies, and only then the oldest rows. Each step fits into the space that is left. It has a task of its
+//! rows, then copies, then rows that wait for a pending change, and only then the oldest rows.
+//! Each step fits into the space that is left. It has a task of its
 //! own, because the jobs of a queue may run for minutes.
 //!
 //! # Reading path
@@ -20,7 +21,7 @@ use skald_retention::Keep;
 use tokio::{sync::Mutex, time::sleep};
 
 use self::reserve::Reserve;
-use super::{Context, FoldJob, GcJob, cut};
+use super::{Context, ExpireJob, FoldJob, GcJob, cut};
 use crate::{
     disk::DiskSpace,
     error::CompactError,
@@ -56,6 +57,10 @@ enum Step {
     Fold,
     /// Merges runs that may be copies.
     Merge,
+    /// Expires the waiting rows that are given up, where only the indexes tell them from others.
+    Expire,
+    /// Lets the steps above remove some of the rows that wait for a pending change.
+    GiveUpWaiting,
     /// Raises the cutoffs to the limit.
     Cut,
     /// Raises them past an object that there is no room to rewrite or fold.
@@ -131,9 +136,10 @@ impl ReclaimJob {
         cut::report_disk(&self.context, after).await;
         self.reserve.take(&self.context, after).await;
         let is_freed = after.used_bytes <= policy.pressure_bytes(after);
+        let is_waiting = self.context.rule_sets.has_pending() && after.used_bytes <= policy.highest_mark(after);
         if is_freed {
             tracing::info!(before = disk.used_bytes, after = after.used_bytes, "freed the disk of the store");
-        } else if self.stalled.is_none() {
+        } else if self.stalled.is_none() && !is_waiting {
             tracing::warn!(
                 used_bytes = after.used_bytes,
                 size_bytes = after.size_bytes,
@@ -158,8 +164,8 @@ impl ReclaimJob {
         context.division = self.notifier.division().undivided();
         context.time.load().await?;
         self.reserve.release(context, disk).await?;
-        context.period_recorder.tick().await;
-        context.periods.limit_hidden_rows(Keep::Forever);
+        context.recorder.tick().await;
+        context.rule_sets.limit_waiting_rows(Keep::Forever);
         context.state.refresh().await?;
         context.state.observe(&context.division, &self.notifier.neighbours.watermarks(), true).await?;
         context.refresh_bucket_time().await?;
@@ -186,7 +192,12 @@ impl ReclaimJob {
 
     async fn first_that_helps(&mut self, now: Now, disk: DiskSpace) -> Result<Option<FoldSummary>, CompactError> {
         let mut can_shrink = true;
-        for step in [Step::Shrink, Step::Fold, Step::Merge, Step::Cut, Step::CutWholeObject] {
+        let steps = [Step::Shrink, Step::Fold, Step::Merge, Step::Expire, Step::GiveUpWaiting];
+        for step in steps.into_iter().chain([Step::Cut, Step::CutWholeObject]) {
+            // If the rows that may go cannot be removed, giving up more would not help.
+            if matches!(step, Step::GiveUpWaiting) && !can_shrink {
+                continue;
+            }
             match Box::pin(take(step, &mut self.context, now, disk)).await {
                 Ok(None) => {}
                 Err(error) if error.is_full() => {
@@ -200,9 +211,7 @@ impl ReclaimJob {
                 Ok(summary) => return Ok(summary),
             }
         }
-        // If the rows that may go cannot be removed, giving up more would not help.
-        let has_given_up = can_shrink && hidden::give_up_oldest(&mut self.context, disk).await?;
-        Ok(has_given_up.then(FoldSummary::default))
+        Ok(None)
     }
 }
 
@@ -214,7 +223,7 @@ async fn take(
     disk: DiskSpace,
 ) -> Result<Option<FoldSummary>, CompactError> {
     let has_limit = context.disk_policy().limit > 0;
-    let are_rows_at_stake = has_limit || context.periods.has_pending();
+    let are_rows_at_stake = has_limit || context.rule_sets.has_pending();
     match step {
         Step::Shrink => shrink::run(context, disk).await,
         Step::Fold if are_rows_at_stake || has_expired_unfolded_rows(context, now.trusted) => {
@@ -226,16 +235,20 @@ async fn take(
             overlaps.retain(|overlap| disk.has_room_for(stored_bytes(&overlap.group.inputs)));
             cut::merge_first(context, &mut overlaps.into_iter()).await
         }
+        Step::Expire if context.rule_sets.waiting_age_max() != Keep::Forever => {
+            ExpireJob::new(&context.config).run(context, true).await
+        }
+        Step::GiveUpWaiting => Ok(hidden::give_up_oldest(context, disk).await?.then(FoldSummary::default)),
         Step::Cut if has_limit => {
-            let stored = context.stored_sections();
-            let cutoffs = context.sizes.disk_cutoffs(context.state.catalog(), context.state.content(), stored, now);
-            let cutoffs = cutoffs.await?;
-            cut::commit(context, cutoffs).await
+            let (stored, content) = (context.stored_sections(), context.state.content());
+            let plan = context.sizes.disk_cutoffs(context.state.catalog(), content.root(), stored, now).await?;
+            cut::commit(context, plan).await
         }
         Step::CutWholeObject if has_limit => {
+            let (catalog, policy) = (context.state.catalog(), context.sizes.removal_policy());
             match shrink::cutoffs_past_obstacle(context, &context.stored_sections(), now, disk) {
-                Some(cutoffs) if !context.sizes.is_full_of_other_files(context.state.catalog()).await? => {
-                    cut::commit(context, cutoffs).await
+                Some(plan) if !context.sizes.is_full_of_other_files(catalog, policy).await? => {
+                    cut::commit(context, plan).await
                 }
                 _ => Ok(None),
             }

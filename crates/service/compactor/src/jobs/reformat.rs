@@ -80,7 +80,7 @@ impl ReformatJob {
         let (progress, left) = self.find(times).await?;
         let context = &mut self.context;
         Box::pin(context.time.prepare()).await;
-        context.period_recorder.tick().await;
+        context.recorder.tick().await;
         context.begin_job().await;
         let now = Timestamp(context.wall_clock.now_ns());
         let inputs = choose(context, left, now);

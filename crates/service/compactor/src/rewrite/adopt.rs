@@ -70,7 +70,7 @@ pub(super) fn candidates(
 /// Returns whether all streams have the same retention periods, so that the section can expire as a whole.
 fn has_one_class(index: &SectionIndex, retention: &Retention) -> bool {
     let streams = || index.streams().iter().map(|stream| stream.labels()).collect();
-    retention.uniform().is_some() || retention.classes(streams(), |labels| labels).len() <= 1
+    retention.has_one_class() || retention.classes(streams(), |labels| labels).len() <= 1
 }
 
 /// Returns the `candidates` of a merge that have a large share of the lines that their streams have in all inputs.

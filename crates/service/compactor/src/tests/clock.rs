@@ -156,6 +156,7 @@ async fn a_compactor_with_the_true_time_holds_back_one_without() {
 async fn folds_garbage_collection_and_sizes_go_on_in_doubt() {
     let mut site = month().await;
     site.cluster.limits.lock().retention_size = ByteSize(stored(&site).await * 5 / 8);
+    site.record_settings().await;
     set_error(&site, YEAR_S);
     site.round().await;
     assert_eq!(site.rows().await, site.written[2..], "hidden rows still count");
@@ -176,6 +177,7 @@ async fn sizes_go_on_after_a_clock_was_briefly_behind() {
     let compactor = site.round().await;
     set_error(&site, 0);
     site.cluster.limits.lock().retention_size = ByteSize(stored(&site).await * 5 / 8);
+    site.record_settings().await;
     compactor.run_now().await.unwrap();
     assert_eq!(site.rows().await, site.written[2..]);
 }

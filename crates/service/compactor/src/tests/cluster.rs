@@ -87,7 +87,12 @@ impl Cluster {
             filter_only: Arc::default(),
             window_ns: 1000,
             flush_options: WriterOptions::default(),
-            config: CompactorConfig { interval: Duration::from_secs(3600), ..CompactorConfig::default() },
+            // Like the cancel period, the delay has tests of its own.
+            config: CompactorConfig {
+                interval: Duration::from_secs(3600),
+                retention_delay: Duration::ZERO,
+                ..CompactorConfig::default()
+            },
             cancel_period: Duration::ZERO,
             measure_disk: None,
             started: Arc::default(),

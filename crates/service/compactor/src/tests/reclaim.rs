@@ -12,12 +12,14 @@ use futures::executor::block_on;
 use prometheus_client::registry::Registry;
 use skald_blob::BlobStore;
 use skald_catalog::{GRACE, keys::RESERVE_KEY};
-use skald_limits::{Period, StreamRetention};
+use skald_limits::{ByteSize, Period, StreamRetention};
+use skald_retention::RETENTION_DELAY;
 use skald_ring::PROTOCOL;
 
 use super::{
     cluster::Line,
     digits,
+    pending::begin_delays,
     sharing::{metric, rings},
     site::{Harm, Site},
     sizes::days_ago,
@@ -131,17 +133,19 @@ async fn without_a_limit_only_a_shorter_period_frees_rows() {
 }
 
 #[tokio::test]
-async fn a_period_that_has_not_held_gives_up_only_the_oldest_rows_that_the_disk_needs() {
+async fn a_pending_period_gives_up_only_the_oldest_rows_that_the_disk_needs() {
     // limit, app with a longer period, percent filled | percent afterwards
     for (limit, app, filled, expect) in [
         (0, None, 84, 84..=84),
         (0, None, 91, 80..=85),
         (0, Some("y"), 91, 80..=85),
         (0, Some("x"), 91, 91..=91),
-        (80, None, 91, 72..=80),
+        (80, None, 84, 84..=84),
+        (80, None, 91, 80..=85),
     ] {
-        let disk = Mounted::new((1..=DAYS).rev(), 25, limit).await;
+        let mut disk = Mounted::new((1..=DAYS).rev(), 25, limit).await;
         disk.site.settle().await;
+        begin_delays(&mut disk.site).await;
         let rule =
             |app| StreamRetention { selector: format!("{{app=\"{app}\"}}"), priority: 1, period: Period::days(99) };
         disk.site.cluster.limits.lock().retention_stream = app.into_iter().map(rule).collect();
@@ -156,13 +160,58 @@ async fn a_period_that_has_not_held_gives_up_only_the_oldest_rows_that_the_disk_
 }
 
 #[tokio::test]
-async fn a_period_that_has_not_held_frees_a_disk_before_the_first_fold() {
-    let disk = Mounted::new((1..=DAYS).rev(), 97, 0).await;
-    disk.site.cluster.limits.lock().retention_period = Period::minutes(3);
-    disk.site.round().await;
-    assert!(disk.percent() <= 85, "{}", disk.percent());
-    let kept = disk.days_kept().await;
-    assert!((15..DAYS).contains(&kept), "{kept}");
+async fn a_pending_period_or_limit_frees_a_disk_before_the_first_fold() {
+    for (limit, period) in [(0, Period::minutes(3)), (0, Period::days(2)), (8, Period::ZERO)] {
+        let mut disk = Mounted::new((1..=DAYS).rev(), 97, limit).await;
+        disk.site.cluster.config.retention_delay = RETENTION_DELAY;
+        disk.site.cluster.limits.lock().retention_period = period;
+        disk.site.round().await;
+        assert!(disk.percent() <= 85, "{limit} {period}: {}", disk.percent());
+        let kept = disk.days_kept().await;
+        assert!((15..DAYS).contains(&kept), "{limit} {period}: {kept}");
+    }
+}
+
+#[tokio::test]
+async fn a_pending_size_or_limit_hides_rows_and_removes_only_what_a_full_disk_needs() {
+    // limit of the disk, size of the tenant, percent filled | days that stay
+    for case @ (limit, size, filled, kept_min) in
+        [(40, 0, 84, DAYS), (0, 1, 84, DAYS), (40, 0, 91, 14), (0, 1, 91, 14), (80, 1, 91, 14)]
+    {
+        let mut disk = Mounted::new((1..=DAYS).rev(), 40, if size > 0 { limit } else { 0 }).await;
+        disk.site.settle().await;
+        begin_delays(&mut disk.site).await;
+        disk.site.cluster.config.disk_percent = limit;
+        disk.site.cluster.limits.lock().retention_size = ByteSize(size);
+        disk.site.round().await;
+        assert!(!disk.site.cluster.content().await.root().pending_cutoffs.is_empty(), "{case:?}");
+        let used_bytes = disk.size_bytes * (filled * 10 + 5) / 1000;
+        disk.others.store(used_bytes - object_bytes(&disk.site.cluster.catalog), Relaxed);
+        disk.site.round().await;
+        assert!(disk.percent() <= 85, "{case:?}: {}", disk.percent());
+        assert!(disk.days_kept().await >= kept_min, "{case:?}: {}", disk.days_kept().await);
+    }
+}
+
+#[tokio::test]
+async fn a_full_disk_gives_up_waiting_rows_before_older_visible_ones() {
+    // The audit stream shares the sections of the other, or has older ones of its own.
+    for audit_days in [1..=DAYS, DAYS + 1..=DAYS + 2] {
+        let mut disk = Mounted::new((1..=DAYS).rev(), 25, 80).await;
+        let lines = Vec::from_iter(audit_days.clone().map(|days| ("t", "audit", days_ago(days), 1, "a".to_owned())));
+        disk.site.cluster.flush("b", 1, &lines).await;
+        disk.site.settle().await;
+        disk.site.settle().await;
+        begin_delays(&mut disk.site).await;
+        let rule = StreamRetention { selector: r#"{app="x"}"#.to_owned(), priority: 1, period: Period::days(2) };
+        disk.site.cluster.limits.lock().retention_stream = vec![rule];
+        disk.others.store(disk.size_bytes * 91 / 100 - object_bytes(&disk.site.cluster.catalog), Relaxed);
+        disk.site.round().await;
+        let rows = disk.site.rows().await;
+        assert!(disk.percent() <= 85, "{audit_days:?}: {}", disk.percent());
+        assert_eq!(rows.iter().filter(|row| row.starts_with("t audit")).count(), lines.len(), "{audit_days:?}");
+        assert!(rows.len() as i64 > 10 * ROWS_PER_DAY, "{audit_days:?}: {}", rows.len());
+    }
 }
 
 #[tokio::test]
@@ -188,9 +237,12 @@ async fn no_unexpired_row_goes_while_other_files_alone_reach_the_limit() {
         (0, Period::minutes(3), true, 86, DAYS),
         (80, Period::hours(5 * 24 + 12), true, 81, 5),
     ] {
-        let disk = Mounted::new((1..=DAYS).rev(), 5, limit).await;
+        let mut disk = Mounted::new((1..=DAYS).rev(), 5, limit).await;
         if is_folded {
             disk.site.settle().await;
+        }
+        if period == Period::minutes(3) {
+            begin_delays(&mut disk.site).await;
         }
         disk.site.cluster.limits.lock().retention_period = period;
         let mut registry = Registry::default();

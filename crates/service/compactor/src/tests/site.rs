@@ -10,6 +10,8 @@ use std::{
 
 use skald_blob::{BlobError, BlobStore, FaultStore, MemoryStore};
 use skald_catalog::{Audit, GRACE, Loss, LossState, Repair, Step, check_object};
+use skald_limits::LimitsTable;
+use skald_retention::{Configured, RetentionRecord};
 use skald_runtime::Clock;
 
 use super::cluster::{Cluster, FIRST_PAGE_BYTE, NOW_MS};
@@ -77,6 +79,13 @@ impl Site {
         let compactor = self.cluster.compactor();
         compactor.run_now().await.unwrap();
         compactor
+    }
+
+    /// Records the common limits as having held for a day, before any compactor has applied them.
+    pub(super) async fn record_settings(&self) {
+        let limits = LimitsTable::new(self.cluster.limits.lock().clone());
+        let record = RetentionRecord::settled(&Configured::new(&limits, self.cluster.config.disk_percent));
+        self.cluster.catalog.store_retention_record(&record.encode()).await.unwrap();
     }
 
     pub(super) fn pass(&self, time: Duration) {

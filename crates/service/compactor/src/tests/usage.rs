@@ -39,7 +39,7 @@ async fn stored(site: &Site, day: u32) -> (usize, u64, usize) {
 
 #[tokio::test]
 async fn past_days_are_merged_once_and_lose_their_pods_with_their_lines() {
-    let site = Site::new();
+    let mut site = Site::new();
     for (ago, number) in [(0, 0), (0, 1), (5, 0), (5, 1)] {
         record(&site, day(ago), number).await;
     }
@@ -54,7 +54,15 @@ async fn past_days_are_merged_once_and_lose_their_pods_with_their_lines() {
     compactor.run_now().await.unwrap();
     assert_eq!(stored(&site, day(5)).await, (1, 900, 900));
 
-    for (period, pods) in [(Period::days(6), 900), (Period::minutes(3), 900), (Period::days(3), 1)] {
+    site.cluster.limits.lock().retention_period = Period::minutes(3);
+    site.cluster.config.retention_delay = skald_retention::RETENTION_DELAY;
+    site.round().await;
+    assert_eq!(stored(&site, day(5)).await, (1, 900, 900), "the change is pending");
+    site.cluster.limits.lock().retention_period = Period::ZERO;
+    site.cluster.config.retention_delay = std::time::Duration::ZERO;
+    let compactor = site.round().await;
+
+    for (period, pods) in [(Period::days(6), 900), (Period::days(3), 1)] {
         site.cluster.limits.lock().retention_period = period;
         compactor.run_now().await.unwrap();
         assert_eq!(stored(&site, day(5)).await, (1, 900, pods), "{period}");

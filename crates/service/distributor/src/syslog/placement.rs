@@ -3,12 +3,12 @@
 use std::{
     collections::HashMap,
     hash::{BuildHasher, Hash, RandomState},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use skald_limits::{Limits, Period};
 use skald_model::Timestamp;
-use skald_retention::{HeldPeriod, Keep};
+use skald_retention::{History, Keep, Moment, RETENTION_DELAY, RuleSet};
 use skald_syslog::{Message, Sequencer};
 
 use super::{
@@ -42,7 +42,7 @@ pub(super) struct Placement {
 impl Placement {
     pub(super) fn place(&mut self, listener: &Listener, limits: &Limits, received: Received) -> Placed {
         let message = skald_syslog::parse(&received.raw.bytes);
-        let removed_after = self.period.observe(limits.retention_period, Instant::now());
+        let removed_after = self.period.observe(limits.retention_period, received.at);
         let timestamp = match sent_at(listener, limits, removed_after, &message, received.at) {
             Some(sent) => self.sequencer.sent_at(received.source.ip, sent),
             None => self.sequencer.received_at(received.at),
@@ -57,19 +57,16 @@ impl Placement {
     }
 }
 
-/// The tenant's retention period. Distributors do not read the bucket, so a short one holds by their own running time.
+/// The tenant's recent retention periods. Distributors do not read the bucket, so they know only those since their start.
 #[derive(Default)]
-struct ObservedPeriod {
-    held: HeldPeriod,
-    last_seen: Option<Instant>,
-}
+struct ObservedPeriod(History);
 
 impl ObservedPeriod {
     /// Returns the age at which lines may be removed, if there is one.
-    fn observe(&mut self, configured: Period, now: Instant) -> Option<Duration> {
-        let last_seen = self.last_seen.replace(now).unwrap_or(now);
-        self.held = self.held.after(now.saturating_duration_since(last_seen), configured);
-        match self.held.for_removal(configured) {
+    fn observe(&mut self, period: Period, now: Timestamp) -> Option<Duration> {
+        let now = Moment { trusted: now, delay_end: now.later_by(RETENTION_DELAY) };
+        self.0.observe(&RuleSet { period, ..RuleSet::default() }, now);
+        match self.0.longest_period() {
             Keep::For(period) => Some(period),
             Keep::Forever => None,
         }
@@ -131,11 +128,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_short_period_counts_after_a_day() {
-        let (mut period, start) = (ObservedPeriod::default(), Instant::now());
-        let short = Period::hours(6);
-        let ages = [0, 23, 24].map(|hours| period.observe(short, start + Period::hours(hours).0));
-        assert_eq!(ages, [None, None, Some(short.0)]);
+    fn a_shorter_period_counts_after_a_day() {
+        let mut observed = ObservedPeriod::default();
+        // hour, configured days | days of removal
+        for (hour, days, expect) in
+            [(0, 30, None), (23, 30, None), (24, 30, Some(30)), (25, 2, Some(30)), (49, 2, Some(2)), (50, 9, Some(9))]
+        {
+            let age = observed.observe(Period::days(days), Timestamp::from_secs(hour * 3600));
+            assert_eq!(age, expect.map(|days| Period::days(days).0), "{hour}");
+        }
     }
 
     #[test]

@@ -59,7 +59,7 @@ impl Cluster {
             catalog: self.catalog.clone(),
             ingesters: None,
             limits: LimitsTable::new(Limits::default()),
-            periods: skald_catalog::PeriodRecord::default(),
+            retention_record: skald_retention::RetentionRecord::default(),
             retention_enabled: true,
             field_columns: true,
             clock: Clock::fixed(Timestamp::from_secs(100).0),

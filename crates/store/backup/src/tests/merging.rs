@@ -59,8 +59,8 @@ async fn deleted_and_expired_rows_are_left_out_and_counted() {
     site.cluster.change_deletes(DeleteChange::Forget(request.number)).await;
 
     let limits = LimitsTable::new(Limits { retention_period: Period::secs(90), ..Limits::default() });
-    let mut destination = Destination { limits, ..site.cluster.destination() };
-    destination.periods.default.0 = Period::secs(90).0;
+    let retention_record = skald_retention::RetentionRecord::settled(&skald_retention::Configured::new(&limits, 0));
+    let destination = Destination { limits, retention_record, ..site.cluster.destination() };
     let merged = merge(&site.repository, &id, &destination, &Selection::default()).await.unwrap();
     assert_eq!(merged.lines["a"], LineCounts { restored: 2, present: 1, deleted: 1, expired: 1 });
     assert!(merged.deletes.contains_key(&request.id()));
@@ -72,7 +72,7 @@ async fn deleted_and_expired_rows_are_left_out_and_counted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_period_that_has_not_held_leaves_no_row_out() {
+async fn a_pending_period_leaves_no_row_out() {
     let site = Site::new();
     site.cluster.rewrite("a1 a30").await;
     let id = site.create().await.id;

@@ -70,7 +70,7 @@ impl Catalog {
             }
         }
         for (tenant, stored) in &mut sums.tenants {
-            stored.oldest_ns = stored.oldest_ns.max(view.root().cutoffs.get(tenant).map(|cutoff| cutoff.0));
+            stored.oldest_ns = stored.oldest_ns.max(view.root().hidden_before(tenant).map(|cutoff| cutoff.0));
         }
         Ok(sums.tenants)
     }

@@ -27,6 +27,8 @@ pub struct Change {
     pub orphans_through: Option<Timestamp>,
     /// New cutoffs of all tenants.
     pub cutoffs: Option<Cutoffs>,
+    /// New pending cutoffs of all tenants.
+    pub pending_cutoffs: Option<Cutoffs>,
     /// Positions up to which the logs have been deleted.
     pub collected: CommitVector,
     /// Changes to the delete requests, applied in order.
@@ -47,7 +49,7 @@ impl Change {
         let root = newest.root();
         let mut subjects = self.losses.iter().map(|record| &record.subject).chain(&self.forgotten_losses);
         root.spares_output_of(prepared)
-            && (self.cutoffs.is_none() || root.cutoffs == prepared.cutoffs)
+            && ((self.cutoffs.is_none() && self.pending_cutoffs.is_none()) || root.has_cutoffs_of(prepared))
             && self.deletes.iter().all(|change| is_still_valid(change, prepared, root))
             && self.consumed.iter().all(|(writer, _)| root.consumed.get(writer) == prepared.consumed.get(writer))
             && subjects.all(|subject| root.loss(subject) == prepared.loss(subject))
@@ -91,6 +93,9 @@ impl Root {
         }
         if let Some(cutoffs) = change.cutoffs {
             next.cutoffs = cutoffs;
+        }
+        if let Some(cutoffs) = change.pending_cutoffs {
+            next.pending_cutoffs = cutoffs;
         }
         next.collected.merge(&change.collected);
         deletes::apply(&mut next.deletes, &mut next.delete_history, change.deletes, next.generation);

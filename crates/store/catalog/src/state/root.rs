@@ -88,6 +88,8 @@ pub struct Root {
     pub harmless_rise: Option<HarmlessRise>,
     /// Rows before these times are hidden, and are removed even if they arrive later.
     pub cutoffs: Cutoffs,
+    /// Rows before these times are only hidden, by a size whose change is pending.
+    pub pending_cutoffs: Cutoffs,
     /// Version of the retention rules that has been applied.
     pub retention_version: u64,
     /// Per window length, the time through which windows are closed.
@@ -121,6 +123,7 @@ impl Root {
             orphan_floor: Timestamp(0),
             harmless_rise: None,
             cutoffs: Cutoffs::new(),
+            pending_cutoffs: Cutoffs::new(),
             retention_version: 0,
             closed_through: Vec::new(),
             collected: CommitVector::new(),
@@ -139,6 +142,16 @@ impl Root {
     /// The time of the earliest row of `tenant` that retention by size keeps.
     pub fn cutoff(&self, tenant: &TenantId) -> Timestamp {
         self.cutoffs.get(tenant).copied().unwrap_or(Timestamp::MIN)
+    }
+
+    /// The time before which a size hides the rows of `tenant`, whether or not they may be removed yet.
+    pub fn hidden_before(&self, tenant: &TenantId) -> Option<Timestamp> {
+        self.cutoffs.get(tenant).max(self.pending_cutoffs.get(tenant)).copied()
+    }
+
+    /// Whether `other` has the same cutoffs of both kinds.
+    pub fn has_cutoffs_of(&self, other: &Self) -> bool {
+        self.cutoffs == other.cutoffs && self.pending_cutoffs == other.pending_cutoffs
     }
 
     /// Whether the objects that a job wrote after reading `prepared` have been neither deleted nor reinstated.

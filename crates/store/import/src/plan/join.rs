@@ -52,8 +52,8 @@ pub(super) struct Join {
     by_fingerprint: Sorted,
     by_labels: Sorter,
     tenants: BTreeMap<TenantId, TenantPlan>,
-    /// The most recent tenant, with Skald's and Loki's retention for it.
-    retention: Option<(TenantId, [Retention; 2])>,
+    /// The most recent tenant, with Skald's configured retention, its rules for removal, and Loki's retention.
+    retention: Option<(TenantId, [Retention; 3])>,
 }
 
 impl Join {
@@ -158,10 +158,10 @@ impl Join {
                 return Ok(());
             }
             let now = self.context.now();
-            let [own, of_loki] = self.retention(&tenant)?;
+            let [own, for_removal, of_loki] = self.retention(&tenant)?;
             // No line is read yet, so each gets the longest period that its metadata could give it.
             let (keep, loki_keep) = (own.of(&labels), of_loki.of_labels_alone(&labels));
-            let retained = (keep.min(loki_keep).since(now), Timestamp::MAX);
+            let retained = (for_removal.of(&labels).min(loki_keep).since(now), Timestamp::MAX);
             let mut parts = Vec::new();
             for of_chunk in pending.chunk_by(|a, b| a.chunk == b.chunk) {
                 let before = parts.len();
@@ -182,11 +182,13 @@ impl Join {
         Ok(())
     }
 
-    fn retention(&mut self, tenant: &TenantId) -> Result<[Retention; 2]> {
+    fn retention(&mut self, tenant: &TenantId) -> Result<[Retention; 3]> {
         if let Some((_, rules)) = self.retention.as_ref().filter(|(cached, _)| cached == tenant) {
             return Ok(rules.clone());
         }
-        let rules = [self.context.skald_retention(tenant)?, self.context.loki_retention(tenant)?];
+        let skald = &self.context.destination;
+        let rules =
+            [skald.configured_retention(tenant)?, skald.retention(tenant)?, self.context.loki_retention(tenant)?];
         self.retention = Some((tenant.clone(), rules.clone()));
         Ok(rules)
     }

@@ -8,6 +8,7 @@ use skald_import::{Amount, Budgets, Share};
 use skald_limits::{Limits, LimitsTable, Period, StreamRetention};
 use skald_loki_writer::{DAY_NS, Entry, sqlite_deletes};
 use skald_model::{Labels, TenantId, Timestamp};
+use skald_retention::{Configured, RetentionRecord};
 use skald_runtime::Clock;
 
 use crate::world::{DAY, HOUR, NOW, TINY, World, entries};
@@ -155,6 +156,7 @@ async fn the_shorter_retention_applies_and_sections_expire_whole() {
     let short = StreamRetention { selector: r#"{app="a"}"#.to_owned(), priority: 1, period: Period::days(2) };
     world.destination.limits = LimitsTable::new(Limits { retention_stream: vec![short], ..Limits::default() });
     world.destination.retention_enabled = true;
+    world.destination.retention_record = RetentionRecord::settled(&Configured::new(&world.destination.limits, 0));
     world.loki_retention = Some(LimitsTable::new(Limits { retention_period: Period::days(5), ..Limits::default() }));
     assert_eq!(world.import().await.requests.chunk_reads, 2 + 5);
     let days_kept = |labels: &Labels| if labels.get("app") == Some("a") { 2 } else { 5 };
@@ -179,6 +181,7 @@ async fn lines_are_imported_for_the_longest_period_that_their_metadata_could_giv
         let retention_stream = vec![StreamRetention { selector, priority: 1, period: Period::days(2) }];
         world.destination.limits = LimitsTable::new(Limits { retention_stream, ..Limits::default() });
         world.destination.retention_enabled = true;
+        world.destination.retention_record = RetentionRecord::settled(&Configured::new(&world.destination.limits, 0));
         world.loki_retention = is_of_loki.then(|| world.destination.limits.clone());
         assert_eq!(world.import().await.requests.chunk_reads, chunks);
         let content = world.skald.content().await;
@@ -187,19 +190,21 @@ async fn lines_are_imported_for_the_longest_period_that_their_metadata_could_giv
 }
 
 #[tokio::test]
-async fn a_period_below_a_day_leaves_out_only_what_the_held_one_does() {
-    for (held, chunks) in [(Period::ZERO, 10), (Period::days(5), 5), (Period::minutes(3), 0)] {
+async fn a_pending_change_leaves_out_only_what_the_earlier_settings_or_loki_do() {
+    let table = |days| LimitsTable::new(Limits { retention_period: Period::days(days), ..Limits::default() });
+    // the recorded period and Loki's, in days | chunks
+    for (recorded, of_loki, chunks) in [(None, 0, 10), (Some(5), 0, 5), (Some(2), 0, 2), (None, 3, 3)] {
         let mut world = World::new();
         for day in 0..10 {
             world.chunk("acme", A, &entries(DAY + day * DAY_NS, HOUR, 2));
         }
         world.flush(true).await;
-        world.destination.limits =
-            LimitsTable::new(Limits { retention_period: Period::minutes(3), ..Limits::default() });
-        world.destination.periods.default.0 = held.0;
+        world.destination.limits = table(2);
+        let record = recorded.map(|days| RetentionRecord::settled(&Configured::new(&table(days), 0)));
+        world.destination.retention_record = record.unwrap_or_default();
         world.destination.retention_enabled = true;
-        world.loki_retention = Some(world.destination.limits.clone());
-        assert_eq!(world.import().await.requests.chunk_reads, chunks, "{held}");
+        world.loki_retention = Some(table(of_loki));
+        assert_eq!(world.import().await.requests.chunk_reads, chunks, "{recorded:?} {of_loki}");
     }
 }
 

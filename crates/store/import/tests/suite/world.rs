@@ -75,7 +75,7 @@ impl World {
             catalog: skald.catalog.clone(),
             ingesters: None,
             limits: LimitsTable::default(),
-            periods: skald_catalog::PeriodRecord::default(),
+            retention_record: skald_retention::RetentionRecord::default(),
             retention_enabled: false,
             field_columns: true,
             clock: Clock::fixed(NOW),

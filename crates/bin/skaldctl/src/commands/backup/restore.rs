@@ -72,8 +72,8 @@ fn report_whole(console: &Console, id: &str, restored: &Restored) -> anyhow::Res
     deletes.iter().for_each(|request| report_delete(console, request));
     for tenant in expiring {
         console.warning(&format!(
-            "Tenant {tenant} has lines older than one of its retention periods. To keep them, change retention_period or \
-             retention_stream before you start the servers."
+            "Tenant {tenant} has lines older than one of its retention periods. The servers hide them, and remove them a \
+             day after their start. To keep them, change retention_period or retention_stream by then."
         ));
     }
     console.faults(&manifest.faults);

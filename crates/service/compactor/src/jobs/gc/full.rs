@@ -12,6 +12,7 @@ use crate::{
     error::CompactError,
     jobs::context::Context,
     rules::{Fate, fate},
+    sizes::Plan,
     summary::FoldSummary,
     time::Now,
 };
@@ -40,14 +41,14 @@ async fn expire(context: &mut Context, now: Now) -> Result<(), CompactError> {
         return Ok(());
     }
     let base = context.state.content();
-    let cutoffs = context.sizes.cutoffs(context.state.catalog(), &base, now).await?;
+    let plan = context.sizes.cutoffs(context.state.catalog(), &base, Plan::of(base.root()), now).await?;
     let mut packs = by_object(base.entries());
     let mut rules = HashMap::new();
     packs.retain(|_, entries| {
         entries.iter().all(|entry| {
             let rule = rules.entry(entry.tenant().clone());
-            let rule = rule.or_insert_with(|| context.periods.for_removal(entry.tenant()));
-            let cutoff = cutoffs.get(entry.tenant()).filter(|&&cutoff| !now.is_ahead(cutoff));
+            let rule = rule.or_insert_with(|| context.rule_sets.for_removal(entry.tenant()));
+            let cutoff = plan.cutoffs.get(entry.tenant()).filter(|&&cutoff| !now.is_ahead(cutoff));
             fate(entry, rule, now.trusted) == Fate::Expired || cutoff.is_some_and(|&cutoff| entry.section.tmax < cutoff)
         })
     });
@@ -61,7 +62,7 @@ async fn expire(context: &mut Context, now: Now) -> Result<(), CompactError> {
     tracing::warn!(objects = keys.len(), "the bucket is full: deleted expired objects without the grace period");
     let entries: Vec<&Entry> = packs.into_values().flatten().collect();
     let removed = entries.iter().map(|entry| entry.key()).collect();
-    if context.state.commit(&base, Change { removed, cutoffs: Some(cutoffs), ..Change::default() }).await? {
+    if context.state.commit(&base, Change { removed, ..plan.to_change() }).await? {
         let expired_rows = entries.iter().map(|entry| entry.section.rows).sum();
         context.metrics.count(&FoldSummary { expirations: 1, expired_rows, ..FoldSummary::default() });
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use skald_catalog::{Change, Content, Cutoffs, Entry, by_object, dead_bytes, keys};
+use skald_catalog::{Change, Content, Entry, by_object, dead_bytes, keys};
 use skald_model::Timestamp;
 
 use crate::{
@@ -12,7 +12,7 @@ use crate::{
     overlaps::stored_bytes,
     rewrite::Group,
     rules::{Fate, Rules, fate},
-    sizes::DISK_SPARES,
+    sizes::{DISK_SPARES, Plan},
     summary::FoldSummary,
     time::Now,
 };
@@ -93,8 +93,11 @@ pub(super) async fn run(context: &mut Context, disk: DiskSpace) -> Result<Option
 /// Cutoffs that give up all rows of the oldest object that is in the way, because there is no room to rewrite it: a
 /// pack that is partly cut, or the next object of a log. `stored` has all sections. Returns `None` if there is no such
 /// object, it has rows of the last hour, or `disk` can wait.
-pub(super) fn cutoffs_past_obstacle(context: &Context, stored: &[Entry], now: Now, disk: DiskSpace) -> Option<Cutoffs> {
-    if disk.used_bytes <= context.disk_policy().pressure_bytes(disk) {
+pub(super) fn cutoffs_past_obstacle(context: &Context, stored: &[Entry], now: Now, disk: DiskSpace) -> Option<Plan> {
+    let policy = context.sizes.removal_policy();
+    // Waiting rows may be what exceeds the limit.
+    let mark = if context.rule_sets.has_pending() { policy.highest_mark(disk) } else { policy.pressure_bytes(disk) };
+    if disk.used_bytes <= mark {
         return None;
     }
     let content = context.state.content();
@@ -118,10 +121,9 @@ pub(super) fn cutoffs_past_obstacle(context: &Context, stored: &[Entry], now: No
     if cutoff > now.for_sizes().earlier_by(DISK_SPARES) {
         return None;
     }
-    let mut cutoffs = content.root().cutoffs.clone();
+    let mut plan = Plan::of(content.root());
     for entry in stored.iter().filter(|entry| entry.section.tmin < cutoff) {
-        let own = cutoffs.entry(entry.tenant().clone()).or_insert(cutoff);
-        *own = cutoff.max(*own);
+        plan.cut(entry.tenant().clone(), cutoff);
     }
-    Some(cutoffs)
+    Some(plan)
 }

@@ -9,7 +9,7 @@ use skald_model::{
     varint::{self, Reader},
 };
 
-use super::{Closed, CommitId, HarmlessRise, Root};
+use super::{Closed, CommitId, Cutoffs, HarmlessRise, Root};
 use crate::state::{
     deletes::{DeleteHistory, DeleteRequest},
     entry::{self, EntryKey},
@@ -91,14 +91,10 @@ impl Root {
                     varint::put_i64(out, rise.to.0);
                 });
             }
-            if !self.cutoffs.is_empty() {
-                put_field(out, tag::CUTOFFS, |out| {
-                    varint::put_u64(out, self.cutoffs.len() as u64);
-                    for (tenant, cutoff) in &self.cutoffs {
-                        varint::put_bytes(out, tenant.as_str().as_bytes());
-                        varint::put_i64(out, cutoff.0);
-                    }
-                });
+            for (tag, cutoffs) in [(tag::CUTOFFS, &self.cutoffs), (tag::PENDING_CUTOFFS, &self.pending_cutoffs)] {
+                if !cutoffs.is_empty() {
+                    put_field(out, tag, |out| put_cutoffs(out, cutoffs));
+                }
             }
             for (tag, content) in &self.unknown {
                 put_field(out, *tag, |out| out.extend_from_slice(content));
@@ -184,11 +180,8 @@ impl Root {
                 self.harmless_rise =
                     Some(HarmlessRise { from: Timestamp(reader.i64()?), to: Timestamp(reader.i64()?) });
             }
-            tag::CUTOFFS => {
-                for _ in 0..reader.count()? {
-                    self.cutoffs.insert(TenantId::new(reader.str()?).ok()?, Timestamp(reader.i64()?));
-                }
-            }
+            tag::CUTOFFS => self.cutoffs = read_cutoffs(reader)?,
+            tag::PENDING_CUTOFFS => self.pending_cutoffs = read_cutoffs(reader)?,
             tag::RETENTION_VERSION => self.retention_version = reader.u64()?,
             tag::CLOSED_THROUGH => {
                 for _ in 0..reader.count()? {
@@ -221,6 +214,18 @@ fn read_vector(reader: &mut Reader<'_>) -> Option<CommitVector> {
     (0..reader.count()?).map(|_| Some((Writer::new(reader.str()?)?, reader.u64()?))).collect()
 }
 
+fn put_cutoffs(out: &mut Vec<u8>, cutoffs: &Cutoffs) {
+    varint::put_u64(out, cutoffs.len() as u64);
+    for (tenant, cutoff) in cutoffs {
+        varint::put_bytes(out, tenant.as_str().as_bytes());
+        varint::put_i64(out, cutoff.0);
+    }
+}
+
+fn read_cutoffs(reader: &mut Reader<'_>) -> Option<Cutoffs> {
+    (0..reader.count()?).map(|_| Some((TenantId::new(reader.str()?).ok()?, Timestamp(reader.i64()?)))).collect()
+}
+
 fn read_commit_id(reader: &mut Reader<'_>) -> Option<CommitId> {
     let bytes: [u8; 16] = reader.take(16)?.try_into().ok()?;
     Some(CommitId(u128::from_le_bytes(bytes)))
@@ -246,6 +251,7 @@ mod tag {
     pub(super) const LOSSES: u64 = 65;
     pub(super) const HARMLESS_RISE: u64 = 72;
     pub(super) const CUTOFFS: u64 = 73;
+    pub(super) const PENDING_CUTOFFS: u64 = 74;
 
     /// Every tag with its name, for errors.
     pub(super) const NAMES: &[(u64, &str)] = &[
@@ -268,5 +274,6 @@ mod tag {
         (LOSSES, "losses"),
         (HARMLESS_RISE, "harmless rise"),
         (CUTOFFS, "cutoffs"),
+        (PENDING_CUTOFFS, "pending cutoffs"),
     ];
 }

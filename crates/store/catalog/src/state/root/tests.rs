@@ -32,6 +32,7 @@ fn sample() -> Root {
         orphan_floor: Timestamp(77),
         harmless_rise: None,
         cutoffs: Cutoffs::new(),
+        pending_cutoffs: Cutoffs::new(),
         retention_version: 9,
         closed_through: vec![Closed { window_ns: 1000, through: Timestamp(-5) }],
         collected: vector("x2"),
@@ -225,4 +226,10 @@ fn the_harmless_rise_and_the_cutoffs_are_stored_as_documented() {
     let bytes = root.encode();
     assert!(bytes[..bytes.len() - 4].ends_with(&[72, 2, 2, 4, 73, 4, 1, 1, b'a', 6]));
     assert_eq!(Root::decode(&bytes).unwrap(), root);
+
+    let root = Root { pending_cutoffs: [(tenant("a"), Timestamp(4))].into(), ..root };
+    let bytes = root.encode();
+    assert!(bytes[..bytes.len() - 4].ends_with(&[73, 4, 1, 1, b'a', 6, 74, 4, 1, 1, b'a', 8]));
+    assert_eq!(Root::decode(&bytes).unwrap(), root);
+    assert_eq!((root.cutoff(&tenant("a")), root.hidden_before(&tenant("a"))), (Timestamp(3), Some(Timestamp(4))));
 }

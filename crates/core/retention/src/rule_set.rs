@@ -1,0 +1,64 @@
+//! The settings that decide how long the rows of one tenant stay, apart from the other limits.
+
+use skald_limits::{Limits, Period, StreamRetention};
+
+use crate::{Keep, Retention};
+
+/// The retention settings of one tenant. The default keeps everything.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RuleSet {
+    /// `retention_period`
+    pub period: Period,
+    /// `retention_stream`, with the inherited rules.
+    pub streams: Vec<StreamRetention>,
+    /// `demote_labels.metadata`, which gives the selectors their meaning. Empty if there are no selectors.
+    pub metadata: Vec<String>,
+    /// `retention_size` in bytes, or `retention_disk_percent` in the history of the disk. 0 sets no limit.
+    pub size: u64,
+}
+
+impl RuleSet {
+    /// The retention settings among `limits`.
+    pub fn of(limits: &Limits) -> Self {
+        let streams = limits.retention_stream.clone();
+        let metadata = if streams.is_empty() { Vec::new() } else { limits.demote_labels.metadata.clone() };
+        Self { period: limits.retention_period, streams, metadata, size: limits.retention_size.bytes() }
+    }
+
+    /// Returns true if these settings may remove a row that the `earlier` ones keep.
+    pub(crate) fn may_shorten(&self, earlier: &Self) -> bool {
+        self.lowers_size(earlier) || self.shortened_period(earlier).is_some()
+    }
+
+    /// Returns true if the size is below the `earlier` one.
+    pub fn lowers_size(&self, earlier: &Self) -> bool {
+        larger_size(self.size, earlier.size) != self.size
+    }
+
+    /// Returns the shortest period that these settings may give a row to which the `earlier` ones give a longer one.
+    pub fn shortened_period(&self, earlier: &Self) -> Option<Keep> {
+        match (Retention::of_rule_set(self), Retention::of_rule_set(earlier)) {
+            (Ok(later), Ok(earlier)) => later.shortened_period(&earlier),
+            // A selector that a later release rejects may have kept any row.
+            (Ok(later), Err(_)) => Some(later.shortest()).filter(|keep| *keep != Keep::Forever),
+            (Err(_), _) => Some(Keep::SHORTEST),
+        }
+    }
+
+    /// Returns settings without selectors that keep every row which `self` or `other` keeps.
+    pub(crate) fn covering(&self, other: &Self) -> Self {
+        let of_streams = self.streams.iter().chain(&other.streams).map(|rule| rule.period);
+        let period = of_streams.chain([other.period]).fold(self.period, longer_period);
+        Self { period, size: larger_size(self.size, other.size), ..Self::default() }
+    }
+}
+
+/// Zero, which means forever, is the longest.
+pub(crate) fn longer_period(a: Period, b: Period) -> Period {
+    if Keep::from_period(a.0) >= Keep::from_period(b.0) { a } else { b }
+}
+
+/// Zero, which sets no limit, is the largest.
+pub(crate) fn larger_size(a: u64, b: u64) -> u64 {
+    if a == 0 || b == 0 { 0 } else { a.max(b) }
+}
