@@ -17,6 +17,7 @@ use std::collections::HashSet;
 use skald_ingestion::{inherited_rule_warnings, new_rule_problems, rule_warnings, with_inherited_rules};
 use skald_limits::{Limits, LimitsTable};
 use skald_model::{NO_AUTH_TENANT, TenantId};
+use skald_retention::StreamRules;
 use yaml_serde::Value;
 
 use crate::{
@@ -85,11 +86,13 @@ pub fn parse_change(
             reader.walk.problems.push(Problem::new(location, text));
         }
     }
-    let mut base = Base::new(config.limits_config.clone());
+    let stream_rules = StreamRules::default().replaced_by(config.limits_config.retention_stream.clone());
+    let mut base = Base::new(config.limits_config.clone(), stream_rules);
     if !defaults.is_null()
-        && let Some(limits) = reader.limits(&[DEFAULTS.to_owned()], defaults, &base, current.map(LimitsTable::defaults))
+        && let Some((limits, stream_rules)) =
+            reader.limits(&[DEFAULTS.to_owned()], defaults, &base, current.map(LimitsTable::defaults))
     {
-        base = Base::new(limits);
+        base = Base::new(limits, stream_rules);
     }
     let tenants = reader.tenants(entries(overrides, file)?, &base, current);
 
@@ -110,14 +113,16 @@ struct Base {
     limits: Limits,
     /// The same as YAML, with masked secrets.
     tree: Value,
+    /// The origins of its `retention_stream`.
+    stream_rules: StreamRules,
     /// These are reported once, and not for every tenant that inherits them.
     problems: Vec<String>,
 }
 
 impl Base {
-    fn new(limits: Limits) -> Self {
+    fn new(limits: Limits, stream_rules: StreamRules) -> Self {
         let tree = yaml_serde::to_value(&limits).expect("limits are representable in YAML");
-        Self { problems: limits_problems(&limits), tree, limits }
+        Self { problems: limits_problems(&limits), tree, limits, stream_rules }
     }
 }
 
@@ -152,7 +157,7 @@ impl Reader<'_> {
                 }
             };
             let current = current.map(|table| &**table.for_tenant(&tenant));
-            let Some(limits) = self.limits(&written, settings, base, current) else { continue };
+            let Some((limits, _)) = self.limits(&written, settings, base, current) else { continue };
             if MISTAKEN_FOR_ALL.contains(&name.as_str()) {
                 let text = format!(
                     "overrides.{name} applies only to a tenant named '{name}'. For all tenants, move its keys to the \
@@ -169,7 +174,13 @@ impl Reader<'_> {
 
     /// Applies the `settings` of the block at `written` to `base`, and checks the result. It is to replace the `current`
     /// limits, if the process is running.
-    fn limits(&mut self, written: &[String], settings: Value, base: &Base, current: Option<&Limits>) -> Option<Limits> {
+    fn limits(
+        &mut self,
+        written: &[String],
+        settings: Value,
+        base: &Base,
+        current: Option<&Limits>,
+    ) -> Option<(Limits, StreamRules)> {
         let Self { config, walk, warnings } = self;
         let (block, location) = (written.join("."), walk.location(written));
         walk.block(written, &[LIMITS.to_owned()], settings);
@@ -183,6 +194,7 @@ impl Reader<'_> {
         let (sets_alertmanager, sets_remote_write) =
             (sets("ruler_alertmanager_config"), sets("ruler_remote_write_config"));
         let binds_instants = sets("max_query_series") && !sets("max_instant_query_series");
+        let sets_stream_rules = sets("retention_stream");
         let locations = Locations::of(&leaves);
         let mut limits = with_leaves::<Limits>(&base.tree, leaves, &mut walk.problems)?;
         if binds_instants {
@@ -216,7 +228,13 @@ impl Reader<'_> {
             warnings.extend(short_period_warning(&limits).map(locate));
         }
         warnings.extend(switched_off::in_overrides(&limits, config, &locations).into_iter().map(locate));
-        Some(limits)
+        let stream_rules = if sets_stream_rules {
+            base.stream_rules.replaced_by(limits.retention_stream.clone())
+        } else {
+            base.stream_rules.clone()
+        };
+        limits.retention_stream = stream_rules.merged(limits.retention_period);
+        Some((limits, stream_rules))
     }
 }
 

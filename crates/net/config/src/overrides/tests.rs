@@ -42,6 +42,32 @@ fn limits_of<'t>(table: &'t LimitsTable, tenant: &str) -> &'t Limits {
 }
 
 #[test]
+fn a_common_retention_rule_still_lengthens_unless_the_list_is_empty() {
+    let audit = "[{selector: '{app=\"audit\"}', period: 365d}]";
+    let limits_config = Limits { retention_stream: yaml_serde::from_str(audit).unwrap(), ..Limits::default() };
+    let config = Config { auth_enabled: true, limits_config, ..Config::default() };
+    let dev = "retention_stream: [{selector: '{ns=\"dev\"}', period: 2d}]";
+    let text = format!(
+        "defaults: {{retention_period: 30d, {dev}}}\noverrides:\n  own: {{{dev}}}\n  none: {{retention_stream: []}}\n  \
+         long: {{retention_period: 400d}}\n  short: {{retention_period: 7d}}"
+    );
+    let (table, _) = parse("o.yaml", &text, &config).unwrap();
+    // days of audit lines, and of those in `dev`
+    for (tenant, expect) in
+        [("other", [365, 2]), ("own", [365, 2]), ("none", [30, 30]), ("long", [400, 2]), ("short", [365, 2])]
+    {
+        let retention = skald_retention::Retention::new(limits_of(&table, tenant)).unwrap();
+        let found =
+            ["prod", "dev"].map(|ns| retention.of(&skald_model::Labels::from_pairs([("app", "audit"), ("ns", ns)])));
+        assert_eq!(
+            found,
+            expect.map(|days| skald_retention::Keep::For(skald_limits::Period::days(days).0)),
+            "{tenant}"
+        );
+    }
+}
+
+#[test]
 fn defaults_lie_between_the_configuration_and_each_tenant() {
     let limits_config = Limits { max_query_series: 9, max_query_parallelism: 3, ..Limits::default() };
     let config = Config { auth_enabled: true, limits_config, ..Config::default() };
