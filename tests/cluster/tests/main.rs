@@ -31,6 +31,7 @@ mod rate_shares;
 mod reading;
 mod replacement;
 mod results_cache;
+mod retention_mistakes;
 mod retention_preview;
 mod retention_size;
 mod ring_stores;

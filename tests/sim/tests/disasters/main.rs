@@ -15,6 +15,7 @@
 //! - `large_ring`: nine to twelve ingesters in unequal zones, which join, fail in pairs and leave.
 //! - `omissions`: the situations in which an answer may lack lines, and must warn.
 //! - `refreshes`: pushes, flushes and removals during the lookups of the results cache.
+//! - `mistakes`: changes of retention that are taken back.
 //! - `client`: pushes, deletes and queries. `question` checks each answer against the `reference`, a list of `line`s.
 //! - `cluster`: starts, kills and runs the processes. `roles` assembles their services from an `environment`.
 //! - `process`, `network`, `http`, `storage`: the simulated infrastructure. `coverage`: what the histories have reached.
@@ -33,6 +34,7 @@ mod history;
 mod http;
 mod large_ring;
 mod line;
+mod mistakes;
 mod network;
 mod omissions;
 mod partition;
