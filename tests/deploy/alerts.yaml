@@ -35,6 +35,16 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{alertname="SkaldClockInDoubt", namespace="behind"}', value: 1}]
       - {expr: *firing, eval_time: 25m}
+  # A shorter retention stays in one cluster, and is undone at once in the other.
+  - interval: 5m
+    input_series:
+      - {series: 'skald_compactor_retention_removal_timestamp_seconds{namespace="behind", tenant="a"}', values: 86400+0x2 stale}
+      - {series: 'skald_compactor_retention_removal_timestamp_seconds{namespace="busy", tenant="a"}', values: 86400 stale}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="SkaldRetentionShortened", namespace="behind"}', value: 1}]
+      - {expr: *firing, eval_time: 15m}
   # One catalog grows by 2 % of its limit a day, one has stopped growing, and one is nearly full.
   - interval: 5m
     input_series:

@@ -237,6 +237,14 @@ groups:
           summary: 'Size-based retention keeps only {{ $value | humanizeDuration }} of logs for {{ $labels.tenant }}'
           description: 'Older lines were deleted. Raise retention_size, enlarge the disk, or send fewer lines.'
           runbook: docs/runbooks.md#skaldretentioncutshort
+      - alert: SkaldRetentionShortened
+        expr: min by (namespace, tenant) (skald_compactor_retention_removal_timestamp_seconds)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'A change of retention hides lines of {{ $labels.tenant }}, and removes them at {{ $value | humanizeTimestamp }}'
+          description: 'If the change is a mistake, restore the earlier settings before that time, and the lines come back. Otherwise wait, or run skaldctl retention apply.'
+          runbook: docs/runbooks.md#skaldretentionshortened
       - alert: SkaldClockInDoubt
         expr: max by (namespace) (skald_compactor_clock_doubt_seconds unless skald_compactor_clock_doubt_harmless == 1) > 0
         for: 5m

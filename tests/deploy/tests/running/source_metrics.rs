@@ -1,6 +1,6 @@
 //! The metrics of syslog, Kafka and retention by size. The cluster has none, so a single process is started for each.
 
-use std::process::Stdio;
+use std::{path::Path, process::Stdio};
 
 use anyhow::{Context, Result, ensure};
 use rdkafka::{
@@ -18,7 +18,8 @@ use super::{POLL_INTERVAL, TIMEOUT, get};
 
 pub(super) async fn of_syslog() -> Result<String> {
     let listeners = format!("-syslog.listeners=[{{listen_address: '{}:1514'}}]", own_address());
-    scrape(&[&listeners], &[], "skald_syslog_", &["skald_syslog_received_messages_total"]).await
+    scrape(tempfile::tempdir()?.path(), &[&listeners], &[], "skald_syslog_", &["skald_syslog_received_messages_total"])
+        .await
 }
 
 /// Consumes one record from librdkafka's mock broker.
@@ -30,25 +31,48 @@ pub(super) async fn of_kafka() -> Result<String> {
     producer.flush(TIMEOUT)?;
 
     let arguments = ["-kafka.topics=logs", &format!("-kafka.brokers={}", kafka.bootstrap_servers())];
-    scrape(&arguments, &[], "skald_kafka_", &["skald_kafka_records_total", "skald_kafka_lag_records"]).await
+    scrape(
+        tempfile::tempdir()?.path(),
+        &arguments,
+        &[],
+        "skald_kafka_",
+        &["skald_kafka_records_total", "skald_kafka_lag_records"],
+    )
+    .await
 }
 
-/// Stores two lines, of which the older one has to go.
+/// Stores two lines, sets a size under which the older one has to go, and applies that change.
 pub(super) async fn of_retention_by_size() -> Result<String> {
     let [old, new] = [120_i64, 60].map(|seconds| now() - seconds * 1_000_000_000);
     let push = format!(r#"{{"streams":[{{"stream":{{"app":"a"}},"values":[["{old}","old"],["{new}","new"]]}}]}}"#);
     let posts = [("/loki/api/v1/push", push.as_str()), ("/flush", ""), ("/compactor/run", "")];
+    let folder = tempfile::tempdir()?;
+    scrape(folder.path(), &[], &posts, "skald_compactor_", &["skald_compactor_folds_total 1"]).await?;
+
     let arguments = ["-compactor.retention_enabled=true", "-limits_config.retention_size=1"];
-    scrape(&arguments, &posts, "skald_compactor_cutoff_", &["skald_compactor_cutoff_age_seconds"]).await
+    let metric = "skald_compactor_retention_removal_timestamp_seconds";
+    let pending = scrape(folder.path(), &arguments, &posts, metric, &[metric]).await?;
+    let change = pending.split("change=\"").nth(1).and_then(|rest| rest.split('"').next()).context("no change")?;
+
+    let apply = format!("/compactor/retention?changes={change}");
+    let metric = "skald_compactor_cutoff_age_seconds";
+    let cut = scrape(folder.path(), &arguments, &[(&apply, ""), ("/compactor/run", "")], metric, &[metric]).await?;
+    Ok(format!("{pending}\n{cut}"))
 }
 
-/// Runs `skald` with `arguments` until it exposes all `awaited` metrics. Returns the samples that begin with `prefix`.
+/// Runs `skald` in `folder` with `arguments` until it exposes all `awaited` metrics. Returns the samples that begin with `prefix`.
 /// Each poll sends the `posts`, as path and body.
-async fn scrape(arguments: &[&str], posts: &[(&str, &str)], prefix: &str, awaited: &[&str]) -> Result<String> {
-    let (address, folder) = (own_address(), tempfile::tempdir()?);
+async fn scrape(
+    folder: &Path,
+    arguments: &[&str],
+    posts: &[(&str, &str)],
+    prefix: &str,
+    awaited: &[&str],
+) -> Result<String> {
+    let address = own_address();
     let mut skald = Command::new(Binaries::locate()?.all_in_one());
     skald.args(arguments).arg("-ingester.wal.disk_full_threshold=1");
-    skald.arg(format!("-server.http_listen_address={address}")).current_dir(folder.path()).kill_on_drop(true);
+    skald.arg(format!("-server.http_listen_address={address}")).current_dir(folder).kill_on_drop(true);
     let mut skald = skald.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
     let client = Access::default().http()?.build()?;
     let exposed = async {
@@ -63,6 +87,7 @@ async fn scrape(arguments: &[&str], posts: &[(&str, &str)], prefix: &str, awaite
             let (_, text) = get(format!("http://{address}:3100/metrics")).await.unwrap_or_default();
             let samples = text.lines().filter(|line| line.starts_with(prefix)).collect::<Vec<_>>().join("\n");
             if awaited.iter().all(|metric| samples.contains(metric)) {
+                skald.kill().await?;
                 return Ok(samples);
             }
             sleep(POLL_INTERVAL).await;
