@@ -33,10 +33,13 @@ variable in single quotes, as in `password: '${PASSWORD}'`. Its value can then h
 
 | Form | If the variable is unset or empty |
 |---|---|
-| `${NAME}` | A warning names it. The server does not start if it belongs to `auth`, a listener's TLS, `cluster_tls`, `memberlist.keys_file` or `server.http_listen_address`. |
+| `${NAME}` | The server does not start, and names the variable. |
 | `${NAME:-default}` | The default applies. `${NAME:-}` allows an empty value. |
 | `${NAME:=default}` | The default applies, also to later uses of the variable. |
-| `${NAME:?message}` | The message is an error, and the server does not start. |
+| `${NAME:?message}` | The server does not start, and prints the message. |
+
+`skaldctl` only warns of such variables. Variables in comments need no value, and the overrides file is not expanded. `${1}` refers to a
+group of a regex, and so does `${name}` if a regex in the file has that group.
 
 ";
 

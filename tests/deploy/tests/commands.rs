@@ -91,6 +91,9 @@ async fn skaldctl_warns_of_variables_without_a_value() -> Result<()> {
     for warning in ["auth.users_file: ${NO_USERS} has no value", "ruler.external_url: ${NO_URL} has no value"] {
         ensure!(output.matches(warning).count() == 1, "{output}");
     }
+    fs::write(folder.join("s3.yaml"), "storage_config: {backend: s3, s3: {bucketnames: '${NO_BUCKET:?ask Ann}'}}")?;
+    let error = skaldctl(folder, "bucket verify --config.file=s3.yaml").await.err().context("there is no bucket")?;
+    ensure!(format!("{error:#}").contains("${NO_BUCKET} has no value: ask Ann"), "{error:#}");
     Ok(())
 }
 

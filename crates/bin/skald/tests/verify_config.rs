@@ -66,14 +66,12 @@ fn mistakes_are_named() -> Result<()> {
 fn a_variable_without_a_value_is_named() -> Result<()> {
     let folder = tempfile::tempdir().context("a folder")?;
     let path = folder.path().join("c.yaml");
-    for (block, key, kind, is_valid) in
-        [("auth", "users_file", "CONFIG ERROR", false), ("ruler", "alertmanager_url", "warning", true)]
-    {
+    for (block, key) in [("auth", "users_file"), ("ruler", "alertmanager_url")] {
         std::fs::write(&path, format!("{block}:\n  {key}: ${{NEVER_SET}}\n")).context("a file")?;
         let output = verify(&[&format!("-config.file={}", path.display())])?;
         let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-        let expect = format!("{kind}: {} line 2: {block}.{key}: ${{NEVER_SET}} has no value", path.display());
-        ensure!(output.status.success() == is_valid && stderr.contains(&expect), "{stderr}");
+        let expect = format!("CONFIG ERROR: {} line 2: {block}.{key}: ${{NEVER_SET}} has no value", path.display());
+        ensure!(!output.status.success() && stderr.contains(&expect) && stderr.contains("${NEVER_SET:-}"), "{stderr}");
     }
     Ok(())
 }

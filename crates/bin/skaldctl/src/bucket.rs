@@ -63,9 +63,11 @@ pub(crate) fn config(args: &BucketArgs) -> anyhow::Result<Config> {
     if args.expand_env {
         flags.push("-config.expand-env".to_owned());
     }
-    let loaded = Config::load(Program::Tool, flags).context("the configuration")?;
+    // A variable without a value is only a warning, but may be the cause of the error.
+    let loaded = Config::load(Program::Tool, flags).inspect_err(|error| notes::warn(&error.warnings));
+    let loaded = loaded.context("the configuration")?;
     // The other warnings are about the servers, but a missing variable may name the bucket.
-    loaded.variable_warnings.iter().for_each(|warning| notes::print(&format!("warning: {warning}")));
+    notes::warn(&loaded.variable_warnings);
     let mut config = loaded.config;
     if let Some(folder) = &args.folder {
         config.storage_config.backend = Backend::Filesystem;

@@ -2,11 +2,18 @@
 
 use std::io::Write;
 
+use skald_config::Problem;
+
 use crate::terminal;
 
 /// Prints `text` as a line on stderr. Write errors are ignored.
 pub(crate) fn print(text: &str) {
     let _ = writeln!(terminal::stderr(), "{text}");
+}
+
+/// Prints the `warnings` about a configuration.
+pub(crate) fn warn(warnings: &[Problem]) {
+    warnings.iter().for_each(|warning| print(&format!("warning: {warning}")));
 }
 
 /// Prints the messages that `--quiet` suppresses.

@@ -1,16 +1,16 @@
 //! `-config.expand-env`: expansion of environment variables in the configuration file.
 //!
 //! The text is expanded before parsing, so a variable may hold a number or a list. A variable without a value expands to
-//! nothing, as in Loki, and [`missing`] reports it.
+//! nothing, and [`missing`] reports it.
 
-pub(crate) mod missing;
+mod missing;
 
 use std::{cell::RefCell, collections::BTreeSet, ops::Range};
 
 use yaml_serde::Value;
 
 use self::missing::{MARK, Missing, marked_settings};
-use crate::{ConfigError, Problem, Program, text::parse_yaml};
+use crate::{ConfigError, Problem, text::parse_yaml};
 
 /// Each variable that is suspected of a syntax error costs another parse of the file.
 const SUSPECTS_MAX: usize = 64;
@@ -38,7 +38,8 @@ enum Fallback<'a> {
     Error(&'a str),
 }
 
-/// Expands and parses the `text` of `file`. Returns the expanded text and the variables without a value too.
+/// Expands and parses the `text` of `file`. Returns the expanded text too, and a problem for each variable without a
+/// value.
 ///
 /// # Errors
 /// If the result is no YAML. The error names the variable that is to blame, and never its value.
@@ -46,8 +47,8 @@ pub(crate) fn expand_and_parse(
     file: &str,
     text: &str,
     lookup: impl Fn(&str) -> Option<String>,
-) -> Result<(String, Value, Vec<Missing>), ConfigError> {
-    let (expanded, missing) = expand(file, text, &lookup)?;
+) -> Result<(String, Value, Vec<Problem>), ConfigError> {
+    let (expanded, missing) = expand_env(file, text, &lookup)?;
     let mut error = match parse_yaml(file, &expanded) {
         Ok(value) => return Ok((expanded, value, missing)),
         Err(error) => error,
@@ -59,24 +60,8 @@ pub(crate) fn expand_and_parse(
         error.problems = vec![Problem::new(error.problems.swap_remove(0).location, text)];
     }
     // A value that is missing can break the syntax too.
-    let (errors, warnings) = missing::report(&missing, Program::Tool);
-    error.problems.extend(errors);
-    error.warnings.extend(warnings);
+    error.problems.extend(missing);
     Err(error)
-}
-
-/// Expands the variables in the `text` of `file`, for `skaldctl`. Returns warnings about those without a value too.
-///
-/// # Errors
-/// If a `${` is never closed, or a `${NAME:?message}` has no value.
-pub fn expand_env(
-    file: &str,
-    text: &str,
-    lookup: impl Fn(&str) -> Option<String>,
-) -> Result<(String, Vec<Problem>), ConfigError> {
-    let (expanded, missing) = expand(file, text, lookup)?;
-    let (problems, warnings) = missing::report(&missing, Program::Tool);
-    if problems.is_empty() { Ok((expanded, warnings)) } else { Err(ConfigError { problems, warnings }) }
 }
 
 /// Returns a variable whose value alone makes `text` invalid.
@@ -84,7 +69,7 @@ fn breaking_variable(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Opt
     let is_plain = |value: &str| value.chars().all(|c| c.is_alphanumeric() || "._/".contains(c));
     let suspects = RefCell::new(BTreeSet::new());
     let parses_with = |kept: Option<&str>| {
-        let expanded = expand("", text, |name| match lookup(name)? {
+        let expanded = expand_env("", text, |name| match lookup(name)? {
             value if kept == Some(name) || is_plain(&value) => Some(value),
             _ => {
                 suspects.borrow_mut().insert(name.to_owned());
@@ -99,12 +84,15 @@ fn breaking_variable(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Opt
     suspects.take().into_iter().take(SUSPECTS_MAX).find(|name| !parses_with(Some(name)))
 }
 
-/// Replaces the variables in `text`, and lists those that have neither a value nor a default.
-fn expand(
+/// Expands the variables in the `text` of `file`. Returns a problem for each one that has neither a value nor a default.
+///
+/// # Errors
+/// If a `${` is never closed.
+pub fn expand_env(
     file: &str,
     text: &str,
     lookup: impl Fn(&str) -> Option<String>,
-) -> Result<(String, Vec<Missing>), ConfigError> {
+) -> Result<(String, Vec<Problem>), ConfigError> {
     let location = |at: usize| format!("{file} line {}", 1 + text[..at].matches('\n').count());
     let mut variables = variables(text, lookup).map_err(|at| ConfigError::one(location(at), "'${' is never closed"))?;
     let mut missing = Vec::new();
@@ -115,17 +103,14 @@ fn expand(
         if value.is_some() && !is_blank || matches!(fallback, Fallback::Default(_) | Fallback::Assign("")) {
             continue;
         }
-        let settings = settings_of(text, &variables, index);
-        // It stands in a comment.
-        if settings.is_empty() {
-            continue;
-        }
+        // A variable in a comment belongs to no setting.
+        let Some(setting) = setting_of(text, &variables, index) else { continue };
         if let Fallback::Assign(default) = fallback {
             let later = variables[index + 1..].iter_mut().filter(|later| later.name == name);
             later.for_each(|later| later.value = Some(default.to_owned()));
         } else {
-            let message = if let Fallback::Error(message) = fallback { Some(message.to_owned()) } else { None };
-            missing.push(Missing { location: location(span.start), name: name.to_owned(), message, settings });
+            let message = if let Fallback::Error(message) = fallback { Some(message) } else { None };
+            missing.push(Problem::new(location(span.start), Missing { name, message, setting }.to_string()));
         }
     }
     Ok((fill(text, &variables), missing))
@@ -134,8 +119,8 @@ fn expand(
 /// Finds the variables in `text`. `$` without a brace is none, nor is `${1}`, which refers to a regex group in
 /// relabelling steps.
 ///
-/// `${name}` may refer to a group too. It does if two of these hold: a regex in the text has such a group, it stands in
-/// a `replacement`, and the variable is unset. A misspelt group thus reaches the check of its rule.
+/// `${name}` refers to a group too if a regex in the text has such a group, unless the variable is set and stands outside
+/// a `replacement`.
 ///
 /// # Errors
 /// The offset of a `${` that is never closed.
@@ -168,8 +153,9 @@ fn variables(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Result<Vec<
         }
         let value = lookup(name);
         let is_assigned = found.iter().any(|other| other.name == name && matches!(other.fallback, Fallback::Assign(_)));
-        let signs = [has_group(text, name), is_in_replacement(before), value.is_none() && !is_assigned];
-        let is_group = matches!(fallback, Fallback::Nothing) && signs.into_iter().filter(|&holds| holds).count() >= 2;
+        let is_unset = value.is_none() && !is_assigned;
+        let is_group =
+            matches!(fallback, Fallback::Nothing) && has_group(text, name) && (is_unset || is_in_replacement(before));
         if !is_group && name.parse::<u32>().is_err() {
             found.push(Variable { span: start..end, name, value: value.filter(|value| !value.is_empty()), fallback });
         }
@@ -177,15 +163,18 @@ fn variables(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Result<Vec<
     Ok(found)
 }
 
-/// Returns the paths of the settings that the variable at `index` belongs to, as for [`Missing`].
-fn settings_of(text: &str, variables: &[Variable<'_>], index: usize) -> Vec<Vec<String>> {
+/// Returns the path of the first setting that the variable at `index` belongs to, as for [`Missing`].
+fn setting_of(text: &str, variables: &[Variable<'_>], index: usize) -> Option<Vec<String>> {
     let with_value = |value: String| {
         let mut marked = variables.to_vec();
         marked[index].value = Some(value);
         marked_settings(&fill(text, &marked))
     };
     // On a line of its own, a variable may stand for keys.
-    with_value(MARK.to_owned()).or_else(|| with_value(format!("{MARK}:"))).unwrap_or_else(|| vec![Vec::new()])
+    match with_value(MARK.to_owned()).or_else(|| with_value(format!("{MARK}:"))) {
+        Some(settings) => settings.into_iter().next(),
+        None => Some(Vec::new()),
+    }
 }
 
 /// Replaces the `variables`. One that is a whole quoted string, as in `password: '${NAME}'`, may hold that quote.
@@ -254,7 +243,7 @@ fn is_in_replacement(before: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{Value, expand, expand_and_parse};
+    use super::{Value, expand_and_parse, expand_env};
 
     /// Parses `text` with `value` as `$V`. `$LIST` is a list.
     fn parsed(text: &str, value: &str) -> Result<Value, String> {
@@ -344,12 +333,15 @@ mod tests {
                 Ok("a: db\nregex: (?P<HOST>.)\nreplacement: ${HOST}"),
             ),
             ("regex: (?<n>.)\ntarget_label: ${n}", Ok("regex: (?<n>.)\ntarget_label: ${n}")),
-            ("replacement: ${HOST} ${typo} ${NONE:-x}", Ok("replacement: db ${typo} x")),
-            ("replacement: |-\n  ${typo}\na: ${NONE}", Ok("replacement: |-\n  ${typo}\na: ")),
+            ("replacement: ${HOST} ${NONE} ${NONE:-x}", Ok("replacement: db  x")),
+            (
+                "regex: (?<HOST>.)\nreplacement: |-\n  ${HOST}\na: ${HOST}",
+                Ok("regex: (?<HOST>.)\nreplacement: |-\n  ${HOST}\na: db"),
+            ),
             ("a: 1\nb: ${HOST", Err(2)),
         ];
         for (text, expect) in cases {
-            let found = expand("c.yaml", text, lookup).map(|(text, _)| text).map_err(|error| error.to_string());
+            let found = expand_env("c.yaml", text, lookup).map(|(text, _)| text).map_err(|error| error.to_string());
             let unclosed = |line| format!("CONFIG ERROR: c.yaml line {line}: '${{' is never closed");
             assert_eq!(found, expect.map(str::to_owned).map_err(unclosed), "{text}");
         }

@@ -40,7 +40,7 @@ pub struct Loaded {
     pub command: Command,
     /// Warnings to log once each, such as Loki keys that another setting replaces.
     pub warnings: Vec<Problem>,
-    /// Those of the warnings that are about variables without a value.
+    /// Those of the warnings that are about variables without a value. For a server, these are errors.
     pub variable_warnings: Vec<Problem>,
     /// Loki keys that are safely ignored. Log only their count.
     pub harmless: Vec<Problem>,
@@ -127,7 +127,11 @@ impl Config {
                 true => env::expand_and_parse(&name, text, &lookup)?,
                 false => (text.clone(), parse_yaml(&name, text)?, Vec::new()),
             };
-            (inputs.problems, variable_warnings) = env::missing::report(&missing, program);
+            match program {
+                Program::Server | Program::Role(_) => inputs.problems = missing,
+                // `skaldctl` often runs without the servers' variables, as in a restore.
+                Program::Tool => variable_warnings = missing,
+            }
             inputs.store = StoreChoice::of(&value);
             if let Some(backend) = inputs.store.backend() {
                 base.storage_config.backend = backend;

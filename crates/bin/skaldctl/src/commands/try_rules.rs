@@ -23,8 +23,8 @@ const DEFAULT_TENANT: &str = "fake";
 pub(crate) fn run(session: &Session, tenant: Option<&str>, args: &TryRulesArgs) -> anyhow::Result<()> {
     let file = args.config_file.as_ref().map(|file| format!("-config.file={file}"));
     let flags = file.into_iter().chain(args.expand_env.then(|| "-config.expand-env".to_owned()));
-    let loaded = Config::load(Program::Tool, flags)?;
-    loaded.warnings.iter().for_each(|warning| notes::print(&format!("warning: {warning}")));
+    let loaded = Config::load(Program::Tool, flags).inspect_err(|error| notes::warn(&error.warnings))?;
+    notes::warn(&loaded.warnings);
     let tenant = tenant.unwrap_or(DEFAULT_TENANT);
     let limits = tenant_limits(&loaded.config, tenant, args)?;
     let mut idle: Vec<String> = limits.ingestion_rules.iter().map(|rule| rule.name.clone()).collect();
@@ -60,7 +60,7 @@ fn tenant_limits(config: &Config, tenant: &str, args: &TryRulesArgs) -> anyhow::
     // Overrides alone are meant for a server with tenants.
     let config = Config { auth_enabled: config.auth_enabled || args.config_file.is_none(), ..config.clone() };
     let (table, warnings) = overrides::parse(&name, &text, &config)?;
-    warnings.iter().for_each(|warning| notes::print(&format!("warning: {warning}")));
+    notes::warn(&warnings);
     Ok(Limits::clone(table.for_tenant(&TenantId::new(tenant).context("--org-id")?)))
 }
 

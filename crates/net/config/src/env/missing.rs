@@ -1,63 +1,39 @@
-//! Variables without a value. Their setting silently gets its default, which for some settings opens a port to everyone.
+//! Variables without a value. Their setting would get its default, which may open a port, name another store or shorten
+//! the retention. So each of them stops a server.
+
+use std::fmt;
 
 use yaml_serde::Value;
 
-use crate::{Problem, Program, keys::aliases, text::parse_yaml};
+use crate::text::parse_yaml;
 
 /// Stands in for a variable, so that the parser shows which setting it belongs to.
 pub(super) const MARK: &str = "__variable_without_a_value__";
 
-/// The settings and blocks that guard Skald's own ports.
-const GUARDS: [&str; 8] = [
-    "auth",
-    "cluster_tls",
-    "memberlist.keys_file",
-    "server.grpc_tls_config",
-    "server.http_listen_address",
-    "server.http_tls_config",
-    "server.tls_min_version",
-    "syslog.listeners.tls_config",
-];
-
-/// The blocks that have such settings among others. A variable can stand for all of their keys.
-const BLOCKS_WITH_GUARDS: [&str; 2] = ["memberlist", "server"];
-
-/// A variable that is unset or empty, and has no default.
-pub(crate) struct Missing {
-    /// The file and the line.
-    pub(super) location: String,
-    pub(super) name: String,
+/// A variable that is unset or empty, and has no default. Displays as the message about it.
+pub(super) struct Missing<'a> {
+    pub(super) name: &'a str,
     /// The message of `${NAME:?message}`.
-    pub(super) message: Option<String>,
-    /// The paths of its settings, as written. An anchor can give it several, and an empty path is an unknown one.
-    pub(super) settings: Vec<Vec<String>>,
+    pub(super) message: Option<&'a str>,
+    /// The path of its setting, as written. Empty if the setting is unknown.
+    pub(super) setting: Vec<String>,
 }
 
-/// Returns the errors and the warnings about the `missing` variables of a file that `program` loads.
-pub(crate) fn report(missing: &[Missing], program: Program) -> (Vec<Problem>, Vec<Problem>) {
-    let (mut errors, mut warnings) = (Vec::new(), Vec::new());
-    for Missing { location, name, message, settings } in missing {
-        let guard = settings.iter().find(|path| is_guard(path));
-        let mut text = match guard.or(settings.first()).filter(|path| !path.is_empty()) {
-            Some(path) => format!("{}: ${{{name}}} has no value", path.join(".")),
-            None => format!("${{{name}}} has no value"),
-        };
-        match message.as_deref() {
-            Some("") => {}
-            Some(message) => text += &format!(": {message}"),
-            None => text += &format!(": set the variable, or write ${{{name}:-}} to allow an empty value"),
+impl fmt::Display for Missing<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { name, message, setting } = self;
+        if !setting.is_empty() {
+            write!(f, "{}: ", setting.join("."))?;
         }
-        // `skaldctl` opens no port, and often runs without the servers' variables.
-        let stops = if guard.is_some() { program != Program::Tool } else { message.is_some() };
-        if stops { &mut errors } else { &mut warnings }.push(Problem::new(location, text));
+        write!(f, "${{{name}}} has no value")?;
+        if let Some(message) = message.filter(|message| !message.is_empty()) {
+            return write!(f, ": {message}");
+        }
+        if setting.last().is_some_and(|key| key == "replacement" || key == "target_label") {
+            write!(f, ", and no regex has a group '{name}'")?;
+        }
+        write!(f, ": set the variable, or write ${{{name}:-}} to allow an empty value")
     }
-    (errors, warnings)
-}
-
-fn is_guard(written: &[String]) -> bool {
-    let path = aliases::resolve(written).0.join(".");
-    let is_within = |guard: &str| path.strip_prefix(guard).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
-    GUARDS.into_iter().any(is_within) || BLOCKS_WITH_GUARDS.contains(&path.as_str())
 }
 
 /// Returns the paths of the settings that have [`MARK`] in `text`: none if it is in a comment. `None` if `text` is no YAML.
@@ -85,7 +61,7 @@ fn collect_marked(value: &Value, path: &[String], found: &mut Vec<Vec<String>>) 
 
 #[cfg(test)]
 mod tests {
-    use crate::{Config, Problem, Program};
+    use crate::{Config, Problem, Program, Role, keys::schema};
 
     /// Loads `text`, in which only `$SET` has a value. `$EMPTY` and `$BLANK` are set. Returns the errors and the warnings about
     /// variables.
@@ -105,75 +81,82 @@ mod tests {
         (texts(errors), texts(warnings))
     }
 
+    /// Asserts that `text` stops every server with the one error `expect`, which is a warning for `skaldctl`.
+    fn assert_stops_servers_and_warns_the_tool(text: &str, expect: &str) {
+        let found = vec![expect.to_owned()];
+        for server in [Program::Server, Program::Role(Role::Querier)] {
+            assert_eq!(findings(server, text), (found.clone(), Vec::new()), "{text}");
+        }
+        assert_eq!(findings(Program::Tool, text), (Vec::new(), found), "{text}");
+    }
+
+    fn without_value(name: &str) -> String {
+        format!("${{{name}}} has no value: set the variable, or write ${{{name}:-}} to allow an empty value")
+    }
+
     #[test]
-    fn a_guard_of_a_port_stops_a_server_and_only_warns_the_tool() {
+    fn every_setting_needs_a_value_or_a_default() {
+        let settings = schema::leaves(&schema::of(&Config::default()));
+        assert!(settings.iter().any(|setting| setting == "storage_config.s3.bucketnames"));
+        for setting in settings {
+            let with = |variable: &str| {
+                setting.rsplit('.').fold(format!("'{variable}'"), |inner, key| format!("{{{key}: {inner}}}"))
+            };
+            let expect = format!("c.yaml line 1: {setting}: {}", without_value("UNSET"));
+            assert_eq!(findings(Program::Server, &with("${UNSET}")), (vec![expect.clone()], Vec::new()));
+            assert_eq!(findings(Program::Tool, &with("${UNSET}")), (Vec::new(), vec![expect]));
+            assert_eq!(findings(Program::Server, &with("${UNSET:-}")), (Vec::new(), Vec::new()), "{setting}");
+        }
+    }
+
+    #[test]
+    fn every_place_in_the_syntax_counts() {
         for (text, setting) in [
-            ("auth:\n  users_file: $V", "auth.users_file"),
-            ("auth: {users_file: '$V'}", "auth.users_file"),
-            ("auth: {users_file: \"$V/users.yaml\"}", "auth.users_file"),
-            ("auth:\n  users_file: >-\n    $V", "auth.users_file"),
-            ("auth:\n  users_file: !!str $V", "auth.users_file"),
-            ("auth: {jwt: {issuer: $V}}", "auth.jwt.issuer"),
-            ("auth: {jwt: {authorized_party: [$V]}}", "auth.jwt.authorized_party"),
-            ("auth: $V", "auth"),
-            ("server: $V", "server"),
-            ("server:\n  log_level: info\n  $V\n  log_format: json", "server"),
-            ("server: {http_listen_address: $V}", "server.http_listen_address"),
-            ("server: {http_tls_config: {cert_file: $V}}", "server.http_tls_config.cert_file"),
-            ("server: {grpc_tls_config: {client_auth_type: $V}}", "server.grpc_tls_config.client_auth_type"),
-            ("server: {tls_min_version: $V}", "server.tls_min_version"),
-            ("cluster_tls: {enabled: $V}", "cluster_tls.enabled"),
-            ("frontend: {grpc_client_config: {tls_enabled: $V}}", "frontend.grpc_client_config.tls_enabled"),
-            ("memberlist: {keys_file: $V}", "memberlist.keys_file"),
-            ("syslog: {listeners: [{tls_config: {ca_file: $V}}]}", "syslog.listeners.tls_config.ca_file"),
-            ("common: {path_prefix: &a '$V'}\nauth: {users_file: *a}", "auth.users_file"),
-            ("common: {path_prefix: '${SET}'}\nauth: {users_file: $V}", "auth.users_file"),
-            ("# ${UNSET:=a} ${EMPTY:=a}\nauth: {users_file: $V}", "auth.users_file"),
-            ("# write ${ and a name\nauth: {users_file: $V}", "auth.users_file"),
+            ("auth:\n  users_file: $V", "auth.users_file: "),
+            ("auth: {users_file: \"$V/users.yaml\"}", "auth.users_file: "),
+            ("auth: {users_file: 'a # $V'}", "auth.users_file: "),
+            ("auth:\n  users_file: >-\n    $V", "auth.users_file: "),
+            ("auth:\n  users_file: |-\n    # $V", "auth.users_file: "),
+            ("auth:\n  users_file: !!str $V", "auth.users_file: "),
+            ("auth: {jwt: {authorized_party: [$V]}}", "auth.jwt.authorized_party: "),
+            ("auth: $V", "auth: "),
+            ("server:\n  log_level: info\n  $V\n  log_format: json", "server: "),
+            ("frontend: {grpc_client_config: {tls_enabled: $V}}", "frontend.grpc_client_config.tls_enabled: "),
+            ("ingester: {chunk_idle_period: $V}", "ingester.chunk_idle_period: "),
+            ("syslog: {listeners: [{tls_config: {ca_file: $V}}]}", "syslog.listeners.tls_config.ca_file: "),
+            ("common: {path_prefix: &a '$V'}\nauth: {users_file: *a}", "common.path_prefix: "),
+            ("common: {path_prefix: '${SET}'}\nauth: {users_file: $V}", "auth.users_file: "),
+            ("# ${UNSET:=a} ${EMPTY:=a}\nauth: {users_file: $V}", "auth.users_file: "),
+            ("# write ${ and a name\nauth: {users_file: $V}", "auth.users_file: "),
+            ("memberlist:\n  join_members:\n    - a\n    $V", ""),
+            ("auth_enabled: true\n$V", ""),
         ] {
-            for (name, form) in [("UNSET", ""), ("EMPTY", ""), ("UNSET", ":?")] {
+            for (name, form) in [("UNSET", ""), ("EMPTY", ""), ("BLANK", ""), ("UNSET", ":?")] {
                 let line = 1 + text.split_once("$V").unwrap().0.matches('\n').count();
-                let expect = format!("c.yaml line {line}: {setting}: ${{{name}}} has no value");
-                let text = text.replace("$V", &format!("${{{name}{form}}}"));
-                let (errors, warnings) = findings(Program::Server, &text);
-                assert!(matches!(&errors[..], [error] if error.starts_with(&expect)), "{text}: {errors:?}");
-                assert!(warnings.is_empty(), "{text}: {warnings:?}");
-                assert_eq!(findings(Program::Tool, &text), (Vec::new(), errors), "{text}");
+                let expect = format!("c.yaml line {line}: {setting}{}", without_value(name));
+                assert_stops_servers_and_warns_the_tool(&text.replace("$V", &format!("${{{name}{form}}}")), &expect);
             }
         }
     }
 
     #[test]
-    fn blanks_are_no_value() {
-        let (errors, _) = findings(Program::Server, "auth:\n  users_file: ${BLANK}");
-        assert!(matches!(&errors[..], [error] if error.contains("${BLANK} has no value")), "{errors:?}");
+    fn a_required_variable_has_its_own_message() {
+        let expect = "c.yaml line 1: common.path_prefix: ${EMPTY} has no value: see: the wiki";
+        assert_stops_servers_and_warns_the_tool("common: {path_prefix: ${EMPTY:?see: the wiki}}", expect);
     }
 
     #[test]
-    fn other_settings_get_a_warning() {
-        for (text, start) in [
-            ("ruler:\n  alertmanager_url: $V", "line 2: ruler.alertmanager_url: "),
-            ("limits_config: {retention_period: $V}", "line 1: limits_config.retention_period: "),
-            ("auth_enabled: $V", "line 1: auth_enabled: "),
-            ("server: {log_level: $V}", "line 1: server.log_level: "),
-            ("cache: {redis: {password: '$V'}}", "line 1: cache.redis.password: "),
-            ("memberlist:\n  join_members:\n    - a\n    $V", "line 4: "),
-            ("auth_enabled: true\n$V", "line 2: "),
+    fn a_name_in_a_replacement_is_a_variable_unless_a_regex_has_that_group() {
+        for (text, setting) in [
+            ("ruler: {alert_relabel_configs: [{target_label: a, replacement: '$V'}]}", "ruler.alert_relabel_configs"),
+            (
+                "limits_config: {ingestion_rules: [{name: a, action: replace, regex: '(?P<n>a)', replacement: '$V'}]}",
+                "limits_config.ingestion_rules",
+            ),
         ] {
-            for name in ["UNSET", "EMPTY"] {
-                let text = text.replace("$V", &format!("${{{name}}}"));
-                let remedy = format!("set the variable, or write ${{{name}:-}} to allow an empty value");
-                let expect = format!("c.yaml {start}${{{name}}} has no value: {remedy}");
-                assert_eq!(findings(Program::Server, &text), (Vec::new(), vec![expect]), "{text}");
-            }
-        }
-    }
-
-    #[test]
-    fn a_required_variable_stops_with_its_message() {
-        for program in [Program::Server, Program::Tool] {
-            let expect = "c.yaml line 1: common.path_prefix: ${EMPTY} has no value: see: the wiki".to_owned();
-            assert_eq!(findings(program, "common: {path_prefix: ${EMPTY:?see: the wiki}}"), (vec![expect], Vec::new()));
+            let cause = without_value("UNSET").replace("no value", "no value, and no regex has a group 'UNSET'");
+            let expect = format!("c.yaml line 1: {setting}.replacement: {cause}");
+            assert_stops_servers_and_warns_the_tool(&text.replace("$V", "${UNSET}"), &expect);
         }
     }
 

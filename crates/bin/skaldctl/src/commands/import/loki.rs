@@ -19,7 +19,7 @@ pub(super) fn source(args: &ImportLokiArgs) -> anyhow::Result<Source> {
     let mut text = fs::read_to_string(&args.config)?;
     if args.expand_env {
         let (expanded, warnings) = expand_env(&args.config.display().to_string(), &text, |name| env::var(name).ok())?;
-        warnings.iter().for_each(|warning| notes::print(&format!("warning: {warning}")));
+        notes::warn(&warnings);
         text = expanded;
     }
     let config = LokiConfig::parse(&text)?;
