@@ -40,7 +40,7 @@ COPY --from=build /out /
 USER 10001:10001
 WORKDIR /var/lib/skald
 VOLUME /var/lib/skald
-# A published port does not reach the container's loopback, on which a server without a file would listen.
+# A published port does not reach the container's loopback, on which a server without users or peers would listen.
 ENV SKALD_ALL_ADDRESSES=true
 # HTTP, gRPC, gossip.
 EXPOSE 3100 9095 7946

@@ -72,6 +72,13 @@ pub(crate) async fn run(specs: &[RoleSpec], loaded: Loaded) -> Result<()> {
     shared.report_health(&lifecycle);
     if loaded.file.is_none() {
         banner::print(&config, &shared.limits.current(), server.http_addr(), server.grpc_addr(), has_page, &skaldctl);
+    } else if loaded.defaults_to_loopback {
+        // The banner says this for a server without a file.
+        tracing::warn!(
+            address = %server.http_addr(),
+            "only this machine reaches the server, because it has no users, peers or listen address: set \
+             server.http_listen_address to 0.0.0.0 to open it to other machines, or to 127.0.0.1 to end this warning"
+        );
     }
     tracing::info!(roles = %specs.iter().map(|p| p.role.name()).collect::<Vec<_>>().join(","), "started");
 

@@ -5,12 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::{Backend, Config, Problem, short_period_warning};
 
 /// Fills in the derived settings that were not set explicitly.
-pub(crate) fn derive(config: &mut Config, replicas_are_set: bool, prefers_loopback: bool) {
-    // Without users, whoever reaches the port can read and delete. But peers must reach each other.
-    let is_private = prefers_loopback && !config.auth.has_users() && config.is_standalone();
-    if is_private && config.server.http_listen_address.is_empty() {
-        config.server.http_listen_address = "127.0.0.1".to_owned();
-    }
+pub(crate) fn derive(config: &mut Config, replicas_are_set: bool) {
     // A standalone process could never store three replicas.
     if !replicas_are_set && config.is_standalone() {
         config.common.replication_factor = 1;
@@ -26,6 +21,16 @@ pub(crate) fn derive(config: &mut Config, replicas_are_set: bool, prefers_loopba
     if config.storage_config.backend == Backend::Auto {
         config.storage_config.backend = bucket(config).unwrap_or(Backend::Filesystem);
     }
+}
+
+/// Moves a server without users, peers or a listen address to loopback. Returns whether `config` is such a server.
+pub(crate) fn default_to_loopback(config: &mut Config) -> bool {
+    // Without users, whoever reaches the port can read and delete. But peers must reach each other.
+    let applies = config.server.http_listen_address.is_empty() && !config.auth.has_users() && config.is_standalone();
+    if applies {
+        config.server.http_listen_address = "127.0.0.1".to_owned();
+    }
+    applies
 }
 
 /// The first backend whose bucket is set.

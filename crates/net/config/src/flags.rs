@@ -42,7 +42,8 @@ Usage: skald [flags]
 The programs skald-distributor, skald-ingester and so on behave like skald -target=<role>.
 Flags take one dash or two; '-' and '_' in setting names are the same.
 Without -config.file: everything in one process, data below ./data, a single tenant.
-Without users or peers, it then listens on 127.0.0.1; -server.http_listen_address=0.0.0.0 opens it.
+Without users, peers or Loki's schema_config, it listens on 127.0.0.1;
+-server.http_listen_address=0.0.0.0 opens it.
 ";
 
 /// The parsed command line.

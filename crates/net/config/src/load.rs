@@ -9,7 +9,7 @@ use yaml_serde::Value;
 
 use crate::{
     Backend, Command, Config, ConfigError, Problem, Program,
-    derive::{bucket, derive, hints},
+    derive::{bucket, default_to_loopback, derive, hints},
     env, flag_names, flags,
     keys::{
         aliases,
@@ -48,6 +48,8 @@ pub struct Loaded {
     pub file: Option<PathBuf>,
     /// Facts about that file which `config` does not show.
     pub file_traits: FileTraits,
+    /// Whether the ports listen on loopback only because no setting names an address.
+    pub defaults_to_loopback: bool,
     /// Whether to print the effective configuration.
     pub print_config: bool,
     /// The URL for [`Command::Health`], if one was given.
@@ -110,6 +112,7 @@ impl Config {
                 harmless,
                 file: None,
                 file_traits: FileTraits::default(),
+                defaults_to_loopback: false,
                 print_config,
                 health_url: flags.health_url,
             });
@@ -120,7 +123,7 @@ impl Config {
         base.storage_config.backend = Backend::Auto;
         let mut tree = schema::of(&base);
         let mut inputs = Inputs::default();
-        let mut variable_warnings = Vec::new();
+        let (mut variable_warnings, mut is_lokis_file) = (Vec::new(), false);
         if let Some((path, text)) = &file {
             let name = path.display().to_string();
             let (text, value, missing) = match flags.expand_env {
@@ -132,6 +135,7 @@ impl Config {
                 // `skaldctl` often runs without the servers' variables, as in a restore.
                 Program::Tool => variable_warnings = missing,
             }
+            is_lokis_file = value.get("schema_config").is_some_and(|block| !block.is_null());
             inputs.store = StoreChoice::of(&value);
             if let Some(backend) = inputs.store.backend() {
                 base.storage_config.backend = backend;
@@ -151,15 +155,16 @@ impl Config {
         if inputs.sets("limits_config.reject_old_samples_max_age") {
             schema::set(&mut tree, &["limits_config", "reject_old_samples"].map(str::to_owned), true.into());
         }
-        // As in Loki, a file that names no address means all of them.
-        let prefers_loopback = file.is_none() && lookup(ALL_ADDRESSES).is_none_or(|value| value != "true");
-        let (config, Findings { problems, mut warnings, harmless }) = inputs.resolve(&tree, program, prefers_loopback);
+        let (config, Findings { problems, mut warnings, harmless }) = inputs.resolve(&tree, program);
         warnings.splice(0..0, variable_warnings.iter().cloned());
         match config {
             Some(mut config) if problems.is_empty() => {
                 if binds_instants {
                     config.limits_config.max_instant_query_series = config.limits_config.max_query_series;
                 }
+                // To Loki, no address means all of them, and its agents must reach the server that takes its place.
+                let opens_all = is_lokis_file || lookup(ALL_ADDRESSES).is_some_and(|value| value == "true");
+                let defaults_to_loopback = !opens_all && default_to_loopback(&mut config);
                 let file = file.map(|(path, _)| path);
                 Ok(Loaded {
                     config,
@@ -169,6 +174,7 @@ impl Config {
                     harmless,
                     file,
                     file_traits,
+                    defaults_to_loopback,
                     print_config,
                     health_url: None,
                 })
@@ -232,7 +238,7 @@ impl Inputs {
     }
 
     /// Merges and validates the settings. Returns the configuration with its errors and warnings.
-    fn resolve(mut self, tree: &Value, program: Program, prefers_loopback: bool) -> (Option<Config>, Findings) {
+    fn resolve(mut self, tree: &Value, program: Program) -> (Option<Config>, Findings) {
         client_tls::merge(&mut self.leaves, &mut self.problems);
         let (replicas_are_set, backend_is_set) =
             (self.sets("common.replication_factor"), self.sets("storage_config.backend"));
@@ -269,7 +275,7 @@ impl Inputs {
         disabled.extend(ruler::choose_rules_directory(&mut config.ruler, &self.ineffective));
         disabled.extend(ruler::webhook_hint(&config.ruler));
         disabled.extend(ruler::link_hint(&config.ruler));
-        derive(&mut config, replicas_are_set, prefers_loopback);
+        derive(&mut config, replicas_are_set);
         disabled.extend(switched_off::in_config(&config, &locations).into_iter().map(|text| Problem::new("", text)));
         let context = Context {
             has_store,

@@ -39,29 +39,44 @@ fn no_configuration_means_one_process() {
 }
 
 #[test]
-fn only_a_server_without_a_file_users_or_peers_listens_on_loopback() {
-    // Flags, and the address outside and inside the image. Empty means all.
-    for (flags, expect) in [
-        ("", ["127.0.0.1", ""]),
-        ("-auth_enabled=true -common.path_prefix=/d", ["127.0.0.1", ""]),
-        ("-server.http_listen_address=", ["127.0.0.1", ""]),
-        ("-server.http_listen_address=0.0.0.0", ["0.0.0.0", "0.0.0.0"]),
-        ("-config.file=empty.yaml", ["", ""]),
-        ("-config.file=local.yaml", ["::1", "::1"]),
-        ("-auth.users_file=/u", ["", ""]),
-        ("-auth.jwt.issuer=i -auth.jwt.audience=a -auth.jwt.jwks_file=/k", ["", ""]),
-        ("-memberlist.join_members=a", ["", ""]),
-        ("-common.ring.kvstore.store=consul", ["", ""]),
-    ] {
-        let got = [false, true].map(|is_image| {
-            let env = |name: &str| (is_image && name == "SKALD_ALL_ADDRESSES").then(|| "true".to_owned());
-            let read = |path: &Path| {
-                Ok(if path.ends_with("local.yaml") { "server: {http_listen_address: '::1'}" } else { "" }.to_owned())
-            };
-            let args = flags.split_whitespace().map(str::to_owned);
-            Config::load_with(crate::Program::Server, args, env, read).unwrap().config.server.http_listen_address
-        });
-        assert_eq!(got, expect, "{flags}");
+fn a_server_without_users_peers_or_an_address_listens_on_loopback() {
+    // Each file, and whether it is one of Loki's.
+    let files = [
+        (None, false),
+        (Some(""), false),
+        (Some("auth_enabled: true\ncompactor: {retention_enabled: true}"), false),
+        (Some("server: {http_listen_address: '', http_listen_port: 80, grpc_listen_address: 0.0.0.0}"), false),
+        (Some("ingester: {chunk_idle_period: 30m}\nmemberlist: {join_members: []}"), false),
+        (Some("common: {instance_addr: 10.0.0.1, ring: {kvstore: {store: inmemory}}}"), false),
+        (Some("schema_config:\n# schema_config: {configs: []}"), false),
+        (Some("schema_config: {configs: [{object_store: filesystem}]}"), true),
+        (Some("schema_config: {configs: [{store: tsdb}]}"), true),
+    ];
+    // Flags, and the address that they result in, if they decide. Empty means all.
+    let flags = [
+        ("", None),
+        ("-auth_enabled=true -common.path_prefix=/d", None),
+        ("-server.http_listen_address=", None),
+        ("-server.http_listen_address=0.0.0.0", Some("0.0.0.0")),
+        ("-server.http_listen_address=127.0.0.1", Some("127.0.0.1")),
+        ("-auth.users_file=/u", Some("")),
+        ("-auth.jwt.issuer=i -auth.jwt.audience=a -auth.jwt.jwks_file=/k", Some("")),
+        ("-memberlist.join_members=a -common.ring.kvstore.store=memberlist", Some("")),
+        ("-common.ring.kvstore.store=consul", Some("")),
+    ];
+    for (file, is_lokis) in files {
+        for (flags, decided) in flags {
+            for variable in [None, Some("false"), Some("true")] {
+                let env = |name: &str| variable.filter(|_| name == "SKALD_ALL_ADDRESSES").map(str::to_owned);
+                let args = flags.split_whitespace().chain(file.map(|_| "-config.file=c.yaml")).map(str::to_owned);
+                let loaded = Config::load_with(crate::Program::Server, args, env, |_| Ok(file.unwrap().to_owned()));
+                let Loaded { config, defaults_to_loopback, .. } = loaded.unwrap();
+                let is_default = decided.is_none() && !is_lokis && variable != Some("true");
+                let expect = if is_default { "127.0.0.1" } else { decided.unwrap_or_default() };
+                let found = (config.server.http_listen_address.as_str(), defaults_to_loopback);
+                assert_eq!(found, (expect, is_default), "{file:?} {flags} {variable:?}");
+            }
+        }
     }
 }
 

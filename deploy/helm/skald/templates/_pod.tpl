@@ -120,6 +120,10 @@ env:
   {{- if and .zone (ne $c.role "ingester") }}
   - {name: ZONE, value: {{ .zone.name | quote }}}
   {{- end }}
+  {{- /* Without peers or users, the server of a custom image would listen on loopback, which probes do not reach. */}}
+  {{- if eq $root.Values.mode "single" }}
+  - {name: SKALD_ALL_ADDRESSES, value: "true"}
+  {{- end }}
   {{- if $c.asksKubernetes }}
   - {name: SKALD_KUBERNETES_DIR, value: /etc/skald-kubernetes}
   {{- end }}

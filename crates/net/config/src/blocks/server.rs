@@ -65,8 +65,9 @@ pub enum LogFormat {
 #[serde(default)]
 pub struct ServerConfig {
     /// Default empty. The HTTP port listens on this address, as do other ports without their own. If empty, they listen
-    /// on all interfaces, including IPv6 if the cluster uses it. A server without a configuration file, users or peers
-    /// then listens on `127.0.0.1`, unless `SKALD_ALL_ADDRESSES=true` is in its environment, as in the image.
+    /// on all interfaces, including IPv6 if the cluster uses it. A server without users or peers listens on `127.0.0.1`
+    /// instead, unless its file has Loki's `schema_config`, or `SKALD_ALL_ADDRESSES=true` is in its environment, as in
+    /// the image.
     pub http_listen_address: String,
     /// Default none. If set, the server [answers only to local names](users.md#browsers) and to these, such as the
     /// `logs.example.com` of a proxy. A port on loopback without users or TLS always does. Pushes of agents and `/ready` may have any name.

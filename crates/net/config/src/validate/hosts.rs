@@ -61,7 +61,7 @@ mod tests {
             ("-server.http_listen_address=0.0.0.0 -server.allowed_hosts=localhost", (true, false)),
             ("-server.http_tls_config.cert=c -server.http_tls_config.key=k", (false, false)),
             (&admin("0.0.0.0"), (true, false)),
-            (&format!("-config.file=c.yaml {}", admin("127.0.0.1")), (false, true)),
+            (&format!("-server.http_listen_address=0.0.0.0 {}", admin("127.0.0.1")), (false, true)),
         ] {
             let config = load(flags, "").unwrap().config;
             assert_eq!((config.checks_host_on_http_port(), config.checks_host_on_admin_port()), expect, "{flags}");
