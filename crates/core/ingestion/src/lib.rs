@@ -1,7 +1,8 @@
 //! Decisions about pushed lines before they are stored: ingestion rules, label demotion and the pacing of backlog.
 //!
 //! - [`Rules`]: a tenant's compiled rules. Each has a [`Selector`] and an [`Action`].
-//! - [`with_inherited_rules`]: the common rules that run before a tenant's own.
+//! - [`with_inherited_rules`]: the common rules that run before a tenant's own. [`omitted_rules`] are those that its list
+//!   must name.
 //! - [`Replay`]: the effect of rules on rows that bypassed them.
 //! - [`LineId`], [`Throttle`]: sampling and throttling that keep the same lines when a push is retried.
 //! - [`Demotion`]: the labels that become structured metadata. [`Cardinality`] finds those with many values.
@@ -30,7 +31,7 @@ pub use aliases::new_rule_problems;
 pub use backlog::{Backlog, BacklogQueues, Deferral, Reservation};
 pub use cardinality::Cardinality;
 pub use demotion::{Demotion, displaced_name};
-pub use inherit::{inherited_rule_warnings, with_inherited_rules};
+pub use inherit::{inherited_rule_warnings, omitted_rules, with_inherited_rules};
 pub use json_text::json_field;
 pub use labels::{relabel, relabel_dropped, with_service_name};
 pub use line_id::LineId;

@@ -105,7 +105,8 @@ pub struct Limits {
     /// Handling of old lines after an outage.
     pub catch_up: CatchUp,
     /// Default none. These [rules](ingestion.md#rules) drop or change pushed lines. They run in order, before the
-    /// limits apply. A tenant with its own list keeps the common `replace` rules.
+    /// limits apply. A tenant with its own list keeps the common `replace` rules, and must repeat each other common rule
+    /// or opt out of it.
     pub ingestion_rules: Vec<IngestionRule>,
 
     // --- streams

@@ -74,7 +74,8 @@ pub enum AttributeAction {
 }
 
 /// Each rule selects OpenTelemetry attributes for an action. The first rule that matches decides, and attributes
-/// without a rule become structured metadata.
+/// without a rule become structured metadata. The common `drop` rules follow a tenant's own list, which can keep an
+/// attribute by a rule with another action.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AttributeRule {
@@ -101,7 +102,43 @@ fn action(rules: &[AttributeRule], name: &str) -> AttributeAction {
     rules.iter().find(|rule| rule.matches(name)).map_or_else(AttributeAction::default, |rule| rule.action)
 }
 
+/// Appends the `drop` rules of `common` to `own`. The exceptions that precede those rules come along, but create no
+/// labels, which would change the tenant's streams.
+fn append_drops(own: &mut Vec<AttributeRule>, common: &[AttributeRule]) {
+    let Some(last) = common.iter().rposition(|rule| rule.action == AttributeAction::Drop) else { return };
+    if own != common {
+        own.extend(common[..=last].iter().map(|rule| match rule.action {
+            AttributeAction::IndexLabel => {
+                AttributeRule { action: AttributeAction::StructuredMetadata, ..rule.clone() }
+            }
+            AttributeAction::StructuredMetadata | AttributeAction::Drop => rule.clone(),
+        }));
+    }
+}
+
 impl OtlpConfig {
+    /// Drops the attributes that `common` drops, unless an own rule matches them. Returns a warning, which starts with
+    /// the key, if default labels keep some of them.
+    pub fn inherit_drops(&mut self, common: &Self) -> Option<String> {
+        let resource_rules = &mut self.resource_attributes.attributes_config;
+        append_drops(resource_rules, &common.resource_attributes.attributes_config);
+        append_drops(&mut self.scope_attributes, &common.scope_attributes);
+        append_drops(&mut self.log_attributes, &common.log_attributes);
+
+        let is_kept = |name: &&str| {
+            common.of_resource(name) == AttributeAction::Drop
+                && action(&self.resource_attributes.attributes_config, name) == AttributeAction::Drop
+                && self.of_resource(name) != AttributeAction::Drop
+        };
+        let kept = Vec::from_iter(INDEX_LABELS.into_iter().filter(is_kept)).join(", ");
+        (!kept.is_empty()).then(|| {
+            format!(
+                "otlp_config: the common rules drop {kept}, which the default labels keep here: set \
+                 resource_attributes.ignore_defaults to true, or add an index_label rule to opt out"
+            )
+        })
+    }
+
     /// Returns the action for the resource attribute `name`.
     pub fn of_resource(&self, name: &str) -> AttributeAction {
         match !self.resource_attributes.ignore_defaults && INDEX_LABELS.contains(&name) {

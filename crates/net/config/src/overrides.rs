@@ -9,8 +9,10 @@
 //! ```
 //!
 //! `defaults` inherits `limits_config`, and a tenant inherits `defaults`. Each overrides the keys that it lists. Lists
-//! are replaced as a whole, except that inherited `replace` rules stay. As in the configuration file, unknown keys are
-//! errors and Loki's keys without effect are warnings.
+//! are replaced as a whole, but end no common rule silently: the rule stays, or its omission is an error. As in the
+//! configuration file, unknown keys are errors and Loki's keys without effect are warnings.
+
+mod omitted_rules;
 
 use std::collections::HashSet;
 
@@ -213,6 +215,7 @@ impl Reader<'_> {
         if limits.ingestion_rules != base.limits.ingestion_rules {
             problems.extend(rule_problems(&limits));
             let (common, own) = (&base.limits.ingestion_rules, &limits.ingestion_rules);
+            problems.extend(omitted_rules::problems(common, own));
             if let Some(current) = current {
                 problems.extend(new_rule_problems(own, &current.ingestion_rules));
             }
@@ -228,6 +231,8 @@ impl Reader<'_> {
             warnings.extend(short_period_warning(&limits).map(locate));
         }
         warnings.extend(switched_off::in_overrides(&limits, config, &locations).into_iter().map(locate));
+        // After the warnings about overruled entries, because a tenant overrules an inherited entry to opt out.
+        warnings.extend(limits.otlp_config.inherit_drops(&base.limits.otlp_config).map(locate));
         let stream_rules = if sets_stream_rules {
             base.stream_rules.replaced_by(limits.retention_stream.clone())
         } else {
@@ -254,5 +259,7 @@ fn entries(value: Value, file: &str) -> Result<Vec<(String, Value)>, ConfigError
     Ok(mapping.into_iter().map(|(key, value)| (text(key), value)).collect())
 }
 
+#[cfg(test)]
+mod inheritance_tests;
 #[cfg(test)]
 mod tests;

@@ -42,7 +42,7 @@ async fn a_tenant_with_its_own_rules_keeps_the_common_masks() {
     let dir = tempfile::tempdir().unwrap();
     let [config, overrides] = ["skald.yaml", "overrides.yaml"].map(|name| dir.path().join(name).display().to_string());
     std::fs::write(&config, CONFIG).unwrap();
-    let own = "{name: own, action: replace, regex: '[*]', replacement: masked}";
+    let own = "{name: up, action: sample, ratio: 1}, {name: own, action: replace, regex: '[*]', replacement: masked}";
     let rules = format!("{{ingestion_rules: [{own}]}}");
     for text in [format!("overrides: {{t: {rules}}}"), format!("defaults: {rules}")] {
         std::fs::write(&overrides, &text).unwrap();

@@ -129,20 +129,23 @@ fn with_common_rules(between: &str) -> Config {
 }
 
 const SAMPLE: &str = "{name: common, action: sample, ratio: 0.5}";
-const OWN: &str = "{name: own, action: throttle, lines_per_second: 1}";
+/// A list must name the rule `common`, so the tenant's own rule takes its place.
+const OWN: &str = "{name: common, action: throttle, lines_per_second: 1}";
 
 #[test]
 fn common_masks_run_once_and_before_a_tenants_own_rules() {
     let config = with_common_rules(SAMPLE);
     for (settings, expect) in [
         ("max_query_series: 1".to_owned(), "a:Replace common:Sample b:Replace"),
-        ("ingestion_rules: []".to_owned(), "a:Replace b:Replace"),
-        (format!("ingestion_rules: [{OWN}]"), "a:Replace b:Replace own:Throttle"),
+        (format!("ingestion_rules: [{OWN}]"), "a:Replace b:Replace common:Throttle"),
         (
             format!("ingestion_rules: [{OWN}, {{name: a, action: replace, regex: a}}]"),
-            "b:Replace own:Throttle a:Replace",
+            "b:Replace common:Throttle a:Replace",
         ),
-        ("ingestion_rules: [{name: b, action: sample, ratio: 1}]".to_owned(), "a:Replace b:Sample"),
+        (
+            format!("ingestion_rules: [{OWN}, {{name: b, action: sample, ratio: 1}}]"),
+            "a:Replace common:Throttle b:Sample",
+        ),
     ] {
         let (table, warnings) = parse("o.yaml", &format!("overrides: {{t: {{{settings}}}}}"), &config).unwrap();
         let rules = &table.for_tenant(&TenantId::new("t").unwrap()).ingestion_rules;
@@ -152,14 +155,21 @@ fn common_masks_run_once_and_before_a_tenants_own_rules() {
 }
 
 #[test]
+fn an_empty_list_keeps_the_common_masks() {
+    let config = with_common_rules("{name: c, action: replace, regex: c}");
+    let (table, _) = parse("o.yaml", "overrides: {t: {ingestion_rules: []}}", &config).unwrap();
+    assert_eq!(limits_of(&table, "t"), &config.limits_config);
+}
+
+#[test]
 fn rules_in_the_defaults_end_no_mask_and_add_their_own() {
     let text = format!(
-        "defaults: {{ingestion_rules: [{{name: all, action: sample, ratio: 0.5}}, {{name: c, action: replace, regex: c}}]}}\n\
+        "defaults: {{ingestion_rules: [{SAMPLE}, {{name: c, action: replace, regex: c}}]}}\n\
          overrides: {{listed: {{max_query_series: 1}}, own: {{ingestion_rules: [{OWN}]}}}}"
     );
     let (table, warnings) = parse("o.yaml", &text, &with_common_rules(SAMPLE)).unwrap();
     assert_eq!(warnings, []);
-    for (tenant, expect) in [("unlisted", "a b all c"), ("listed", "a b all c"), ("own", "a b c own")] {
+    for (tenant, expect) in [("unlisted", "a b common c"), ("listed", "a b common c"), ("own", "a b c common")] {
         let names = Vec::from_iter(limits_of(&table, tenant).ingestion_rules.iter().map(|rule| rule.name.as_str()));
         assert_eq!(names.join(" "), expect);
     }
@@ -186,7 +196,7 @@ fn an_inherited_mask_that_followed_a_change_of_names_gets_a_warning() {
             parse("o.yaml", &text, &with_common_rules(between)).unwrap().1
         };
         let expect = "overrides.t.ingestion_rules: the common rule 'b' runs first here, not after 'names'";
-        assert!(matches!(&warnings(OWN)[..], [warning] if warning.text.starts_with(expect)), "{between}");
+        assert!(matches!(&warnings(between)[..], [warning] if warning.text.starts_with(expect)), "{between}");
         assert_eq!(warnings(&format!("{between}, {{name: b, action: replace, fields: [b]}}")), []);
     }
 }
