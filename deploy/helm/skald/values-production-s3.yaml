@@ -23,6 +23,7 @@ storage:
 cache: {memorySize: 1GB, diskSize: 4GB, redisEndpoint: ""}
 
 # The gRPC and gossip ports have no users, so only this release's pods may reach them.
+# With gateway.basicAuthSecret, the HTTP ports have none either: list Prometheus and their other clients in httpFrom.
 networkPolicy: {enabled: true}
 
 # kube-prometheus-stack ignores ServiceMonitors and PrometheusRules unless this label has the name of its Helm release.

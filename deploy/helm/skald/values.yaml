@@ -328,7 +328,7 @@ gateway:
   # -- Annotations and labels of that Service, for example to keep its load balancer internal.
   service: {annotations: {}, labels: {}}
   # -- Enables basic auth, with the key `.htpasswd` of this Secret. The user name is then the tenant, regardless of
-  # `X-Scope-OrgID`.
+  # `X-Scope-OrgID`. Only `networkPolicy.enabled` with `networkPolicy.httpFrom` keeps pods from bypassing the gateway.
   basicAuthSecret: ""
   # -- Maximum size of a request body. Larger ones are rejected with 413. Keep it at or above
   # `distributor.max_recv_msg_size`.
@@ -396,7 +396,7 @@ networkPolicy:
   # -- Peers that may reach the gateway, as under `from` in a NetworkPolicy. If empty, everyone may.
   gatewayFrom: []
   # -- Peers that may reach the components' HTTP and OTLP ports, such as Prometheus and the ingress controller.
-  # If empty, everyone may.
+  # If empty, everyone may. `gateway.basicAuthSecret` needs this list, because those ports have no login.
   httpFrom: []
   # -- Peers that may reach the syslog listeners. If empty, everyone may.
   syslogFrom: []

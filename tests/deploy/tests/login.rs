@@ -40,6 +40,26 @@ fn nothing_is_published_without_a_login() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn network_policies_let_no_pod_bypass_the_login_of_the_gateway() -> Result<()> {
+    const PEERS: &str = "networkPolicy.httpFrom[0].podSelector.matchLabels.app=prometheus";
+    let production = ["-f", "deploy/helm/skald/values-production-s3.yaml"];
+    let modes = ["microservices", "replicated", "growing", "single"];
+    let modes = modes.map(|mode| format!("networkPolicy.enabled=true,allowWithoutLogin=true,mode={mode}"));
+    for values in modes.iter().map(|mode| ["--set", mode]).chain([production]) {
+        let with =
+            |more: &str| render(&[&values[..], &["--set", "gateway.basicAuthSecret=users", "--set", more]].concat());
+        let error = with("").err().with_context(|| format!("{values:?} is accepted"))?;
+        ensure!(error.to_string().contains("gateway.basicAuthSecret needs networkPolicy.httpFrom"), "{error}");
+
+        let all = with(PEERS)?;
+        let policies = all.iter().filter(|object| object.kind() == "NetworkPolicy");
+        let open = policies.filter(|it| it.list("/spec/ingress").iter().any(|rule| rule["from"].is_null()));
+        ensure!(open.map(|policy| policy.name()).eq(["skald-gateway"]), "{values:?}");
+    }
+    Ok(())
+}
+
 /// Syslog has no login, and a gateway that is off has no Service.
 #[test]
 fn other_services_need_no_login() -> Result<()> {

@@ -4,6 +4,9 @@ open the ports for clients.
 */}}
 {{- $policy := .Values.networkPolicy | default dict }}
 {{- if $policy.enabled }}
+{{- if and (include "skald.gatewayHasLogin" .) (not $policy.httpFrom) }}
+{{- fail "gateway.basicAuthSecret needs networkPolicy.httpFrom, or any pod can bypass the login and call the components as any tenant: list the peers that may, such as Prometheus in [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]" }}
+{{- end }}
 {{- $root := . }}
 {{- $release := include "skald.selector" (dict "root" . "component" "") | fromYaml }}
 {{- $rules := dict "" (list (dict "from" (list (dict "podSelector" (dict "matchLabels" $release))))) }}
