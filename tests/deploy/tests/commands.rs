@@ -76,7 +76,7 @@ async fn skaldctl(folder: &Path, arguments: &str) -> Result<String> {
     Ok(text.into_owned())
 }
 
-/// It opens no port, so it also runs without the variables of the servers' users.
+/// It also runs without the servers' variables, as in a restore.
 #[tokio::test]
 async fn skaldctl_warns_of_variables_without_a_value() -> Result<()> {
     let folder = tempfile::tempdir()?;

@@ -1,15 +1,24 @@
 //! The binaries accept the arguments and files that the chart renders.
 
-use std::{collections::BTreeSet, path::Path, process::Command};
+use std::{
+    collections::BTreeSet,
+    path::Path,
+    process::{Command, Stdio},
+    time::Duration,
+};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
-use skald_config::Role;
+use skald_config::{Config, Program, Role};
 use skald_deploy_tests::{
     chart::{Object, cases, render},
     root, tools,
 };
 use skald_testkit::Binaries;
+use tokio::{
+    io::{AsyncBufReadExt, BufReader},
+    time::timeout,
+};
 
 use crate::closed;
 
@@ -102,6 +111,44 @@ fn pods_open_the_ports_of_the_configuration() -> Result<()> {
 #[test]
 fn files_of_the_images_are_accepted() -> Result<()> {
     verify(&["-config.file=deploy/docker/skald.yaml".to_owned(), "-config.expand-env".to_owned()])
+}
+
+#[tokio::test]
+async fn a_start_on_loopback_by_default_names_the_setting_that_opens_it() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let file = "auth_enabled: false\nserver: {http_listen_port: 0, grpc_listen_port: 0, log_level: warn}";
+    std::fs::write(folder.path().join("skald.yaml"), file)?;
+    let mut command = tokio::process::Command::new(Binaries::locate()?.all_in_one());
+    command.arg("-config.file=skald.yaml").env_remove("SKALD_ALL_ADDRESSES").current_dir(folder.path());
+    let mut skald = command.stderr(Stdio::piped()).kill_on_drop(true).spawn()?;
+    let mut lines = BufReader::new(skald.stderr.take().context("no stderr")?).lines();
+    while let Some(line) = timeout(Duration::from_mins(1), lines.next_line()).await?? {
+        if line.contains("set server.http_listen_address to 0.0.0.0") {
+            ensure!(line.contains("address=127.0.0.1:"), "{line}");
+            return Ok(());
+        }
+    }
+    bail!("the server has ended")
+}
+
+/// Probes and Services do not reach a pod's loopback, and a custom image may lack the variable that opens the ports.
+#[test]
+fn pods_listen_on_all_addresses_with_any_image() -> Result<()> {
+    for (case, all) in cases()? {
+        let config = all.iter().find_map(|object| object.0["data"]["config.yaml"].as_str()).context(*case)?;
+        for container in all.iter().flat_map(Object::containers).filter(|c| c["name"] == "skald") {
+            let variables = container["env"].as_array().context("no variables")?;
+            let lookup = |name: &str| {
+                let variable = variables.iter().find(|variable| variable["name"] == name)?;
+                Some(variable["value"].as_str().unwrap_or("10.1.2.3").to_owned())
+            };
+            let arguments = container["args"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            let loaded =
+                Config::load_with(Program::Server, arguments.map(str::to_owned), lookup, |_| Ok(config.to_owned()));
+            ensure!(loaded.context(*case)?.config.server.http_listen_address.is_empty(), "{case}");
+        }
+    }
+    Ok(())
 }
 
 /// The image's health check is a valid command. Exit code 1 means not ready, and 2 means a usage error.

@@ -47,7 +47,7 @@ fn a_server_without_users_peers_or_an_address_listens_on_loopback() {
         (Some("auth_enabled: true\ncompactor: {retention_enabled: true}"), false),
         (Some("server: {http_listen_address: '', http_listen_port: 80, grpc_listen_address: 0.0.0.0}"), false),
         (Some("ingester: {chunk_idle_period: 30m}\nmemberlist: {join_members: []}"), false),
-        (Some("common: {instance_addr: 10.0.0.1, ring: {kvstore: {store: inmemory}}}"), false),
+        (Some("common: {instance_addr: 10.0.0.1}"), false),
         (Some("schema_config:\n# schema_config: {configs: []}"), false),
         (Some("schema_config: {configs: [{object_store: filesystem}]}"), true),
         (Some("schema_config: {configs: [{store: tsdb}]}"), true),
