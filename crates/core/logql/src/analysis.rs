@@ -24,6 +24,7 @@ pub use condition::LineConditions;
 pub(crate) use condition::{Hint, hints};
 pub use grouped::grouped_labels;
 pub use line_filters::{stored_filters, with_filters_first};
+pub(crate) use no_ops::may_fail;
 pub use pushdown::{Pushdown, with_sums_under_counts};
 pub use simplify::filters_of;
 pub use simplify::simplified;

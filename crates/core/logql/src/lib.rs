@@ -12,7 +12,8 @@
 //! 4. `stage`: the compiled stages, one file each, working on a `row`. [`PatternFilter`] is the `|>` filter on its own,
 //!    and [`LineTest`] any line filter.
 //! 5. [`parse()`] and its variants: parsing plus validation of the stages. [`anchoring`] has the meaning of `|>` where
-//!    it destroys lines. [`PlainSearch`] turns plain words into a query with a `search` stage.
+//!    it destroys lines, and `failed_lines` says which lines with errors a delete request removes.
+//!    [`PlainSearch`] turns plain words into a query with a `search` stage.
 //!    [`inner`] replaces inner queries with their values. [`nameable()`] lets a query test any label or field.
 //!    `metadata` turns matchers on structured metadata into filters.
 //! 6. `analysis`: facts about a query that storage can prune with, such as [`LineConditions`].
@@ -38,6 +39,7 @@ pub mod anchoring;
 pub mod budget;
 pub mod demoted;
 mod error;
+mod failed_lines;
 pub mod field_names;
 mod hint;
 pub mod inner;
@@ -92,4 +94,4 @@ pub use syntax::{
 };
 
 /// Version of the meaning of queries. Raise it when a query gets another result, so that no cache mixes the two.
-pub const SEMANTICS_VERSION: u32 = 11;
+pub const SEMANTICS_VERSION: u32 = 12;

@@ -35,7 +35,7 @@ impl Pipeline {
     /// # Errors
     /// A pattern, template or regular expression is invalid.
     pub fn compile(log: &LogExpr, now: Timestamp) -> Result<Self, QueryError> {
-        let program = Program::compile(log, Names::new(), Needed::to_select(&log.stages), now)?;
+        let program = Program::compile(log, Names::new(), Needed::none(), now)?;
         let needs_metadata = !program.only_line_filters();
         Ok(Self { program, needs_metadata })
     }

@@ -50,9 +50,8 @@ pub use text_test::wildcard_bytes_min;
 use skald_job::Reservation;
 
 use crate::{
-    label_names::ERROR_NAME,
     optimizations::Optimizations,
-    row::{BaseLabels, ERROR, LineBuffer, Names, RowLabels},
+    row::{BaseLabels, LineBuffer, Names, RowLabels},
     syntax::ast::{LabelFilter, LogExpr, Stage},
 };
 
@@ -167,7 +166,6 @@ pub(crate) fn compile(
     let mut bytes = 0;
     // A stream label renames the fields of later parsers, even after `keep` has removed it.
     let (mut renaming, mut is_parsed_later) = (Needed::none(), false);
-    let mut drops_errors_later = false;
     for stage in log.stages.iter().rev() {
         let text = stage.to_string();
         // Each parser has its own list of the needed labels.
@@ -187,11 +185,6 @@ pub(crate) fn compile(
         is_parsed_later |= is_parser || matches!(stage, Stage::Json(_) | Stage::Fields(_) | Stage::Unpack);
         if is_parsed_later && matches!(stage, Stage::Keep(_)) {
             renaming.add_labels_of(&needed);
-        }
-        // An error that is not dropped could only fail a metric query, and a parser need not look for that.
-        drops_errors_later |= matches!(stage, Stage::Drop(items) if items.iter().any(|item| item.name() == ERROR_NAME));
-        if drops_errors_later && stage.tests_addresses() {
-            needed.add(ERROR);
         }
         if optimizations.are_on() {
             needed.before(stage, names)?;

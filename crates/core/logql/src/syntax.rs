@@ -19,6 +19,7 @@ mod validate;
 
 pub(crate) use alias::Aliases;
 pub use alias::may_have_alias;
+pub(crate) use error_check::with_repeated_checks;
 pub(crate) use lexer::RangeUnit;
 pub(crate) use parser::parse;
 pub use pretty::pretty;

@@ -58,7 +58,7 @@ pub struct Deletion {
 
 impl Deletion {
     /// Compiles a deletion of the rows of `query` in `from..=through`. Its patterns are
-    /// [anchored](skald_logql::anchoring).
+    /// [anchored](skald_logql::anchoring), and rows with an error [pass `ip()`](LogExpr::let_errors_pass_addresses).
     ///
     /// # Errors
     /// When the query is invalid.
@@ -69,6 +69,7 @@ impl Deletion {
             Ok(log) => {
                 let mut log = log?;
                 log.anchor_patterns();
+                log.let_errors_pass_addresses();
                 let pipeline = if log.stages.is_empty() { None } else { Some(compile(&log, through)?) };
                 if matches!(pipeline, Some(Ok(_))) {
                     stages = log.stages;
@@ -281,6 +282,31 @@ mod tests {
             let mut hidden = [false; 3];
             Deletion::new(&query, Timestamp(0), Timestamp(9)).unwrap().mark(&rows, None, &mut hidden).unwrap();
             assert_eq!(hidden, expect, "{query}");
+        }
+    }
+
+    #[test]
+    fn a_stored_request_keeps_the_lines_on_which_a_stage_fails() {
+        let mut rows = RowsBuilder::new();
+        for line in [r#"{"a":"::1","n":1}"#, r#"{"a":"::2","n":1}"#, r#"{"a":"::2","n":"-"}"#, r#"{"a":"::2","#, "text"]
+        {
+            rows.push(&Labels::from_pairs([("app", "a")]), Timestamp(1), 0, line.as_bytes(), []);
+        }
+        let rows = rows.finish();
+        for (stages, expect) in [
+            ("| json | a=ip(`::1`)", [true, false, false, true, true]),
+            ("| json | a!=ip(`::2`)", [true, false, false, true, true]),
+            ("| json | a=ip(`::1`) | drop __error__", [true, false, false, true, true]),
+            ("| json | drop __error__ | a=ip(`::1`)", [true, false, false, false, false]),
+            ("| json | n > 0 and a=ip(`::1`)", [true, false, true, false, false]),
+            ("| json | n > 1 or a=ip(`::1`)", [true, false, true, true, true]),
+            ("| json | __error__=`` | n > 1", [false, false, true, false, false]),
+            ("| json | a=`::2`", [false, true, true, true, false]),
+        ] {
+            let mut hidden = [false; 5];
+            let mut deletion = Deletion::new(&format!("{{}} {stages}"), Timestamp(0), Timestamp(9)).unwrap();
+            deletion.mark(&rows, None, &mut hidden).unwrap();
+            assert_eq!(hidden, expect, "{stages}");
         }
     }
 

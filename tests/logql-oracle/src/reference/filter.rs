@@ -41,9 +41,6 @@ pub(super) fn label_filter(filter: &LabelFilter, record: &mut Record) -> bool {
         LabelFilter::Duration(c) => quantity(record, &c.name, c.op, c.value as f64, quantity::duration),
         LabelFilter::Bytes(c) => quantity(record, &c.name, c.op, c.value as f64, quantity::bytes),
         LabelFilter::Ip { name, negative, pattern } => {
-            if record.error.is_some() {
-                return true;
-            }
             record.get(name).is_some_and(|value| text::has_address(pattern, &value) != *negative)
         }
         LabelFilter::In(_) => panic!("inner queries are resolved first"),

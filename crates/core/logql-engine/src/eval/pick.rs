@@ -98,7 +98,7 @@ impl Picker {
             Pick::HashedFrom(_) => params.limit = params.limit.saturating_add(1),
             Pick::Near { .. } => log.stages = context_filters,
         }
-        let mut needed = Needed::to_select(&log.stages);
+        let mut needed = Needed::none();
         label.iter().for_each(|label| needed.add(*label));
         per.iter().for_each(|(label, _)| needed.add(*label));
         let program = Program::with_optimizations(&log, names, needed, now, optimizations)?;

@@ -150,7 +150,6 @@ fn a_column_of_addresses_has_one_group_for_each_outcome_of_ip() {
     page.check(&count_by("", "| json | peer = ip(`10.1.0.0/17`)"), 2);
     page.check(&count_by("", "| json | level = `WARN` | peer != `` | peer != ip(`10.2.0.0-10.3.9.9`)"), 2);
     page.check(&count_by("", "| json | peer = ip(`10.1.0.0/16`) or peer = ip(`10.3.0.0/16`)"), 3);
-    // A row with an error passes, whatever its address.
     page.check(&count_by("", "| json | level > 1 | peer = ip(`10.1.0.0/16`) | drop __error__"), ROWS);
 }
 

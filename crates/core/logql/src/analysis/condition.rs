@@ -361,7 +361,7 @@ fn filter_node(filter: &LabelFilter, origin: &Origin<'_>) -> ConditionNode {
         LabelFilter::And(filters) => ConditionNode::all(filters.iter().map(|filter| filter_node(filter, origin))),
         LabelFilter::Or(filters) => ConditionNode::any(filters.iter().map(|filter| filter_node(filter, origin))),
         LabelFilter::In(_) => ConditionNode::ALWAYS,
-        // A number has many spellings, and a conversion error lets the row pass.
+        // A number or an address has many spellings, and a conversion error lets the row pass.
         LabelFilter::Number(_) | LabelFilter::Duration(_) | LabelFilter::Bytes(_) | LabelFilter::Ip { .. } => {
             ConditionNode::ALWAYS
         }

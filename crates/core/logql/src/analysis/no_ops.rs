@@ -29,7 +29,7 @@ pub(super) fn remove(stages: &mut Vec<Stage>) {
 }
 
 /// Returns whether a stage may mark a row with an error.
-pub(super) fn may_fail(stage: &Stage) -> bool {
+pub(crate) fn may_fail(stage: &Stage) -> bool {
     match stage {
         Stage::Json(_) | Stage::Unpack | Stage::LineFormat(_) | Stage::LabelFormat(_) => true,
         Stage::Logfmt { strict, .. } => *strict,

@@ -87,7 +87,7 @@ mod tests {
         let cases = [
             ("| json |= `x` | a=~`.*`", "|= `x`"),
             ("| json | line_format `{{lower .b}}` | a=`x` | drop a", "| json | a=`x`"),
-            ("| json b | a=ip(`::1`)", "| json b | a=ip(`::1`)"),
+            ("| json b | a=ip(`::1`)", "| a=ip(`::1`)"),
         ];
         for (stages, expect) in cases {
             assert_eq!(filters_of(&log(stages)), log(expect), "{stages}");

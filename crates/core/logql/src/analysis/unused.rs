@@ -51,7 +51,7 @@ impl Used {
             Some(labels) => labels.iter().for_each(|label| self.add(label)),
             None => self.labels = None,
         }
-        if stage.tests_addresses() || matches!(needed, Needed::Some { errors: true, .. }) {
+        if matches!(needed, Needed::Some { errors: true, .. }) {
             self.add(ERROR_NAME);
         }
         match stage {

@@ -92,9 +92,6 @@ impl LabelFilterExec {
             Self::Duration(name, comparison) => quantity(base, labels, *name, comparison, duration::read_go),
             Self::Bytes(name, comparison) => quantity(base, labels, *name, comparison, bytes::read),
             Self::Ip { name, negative, matcher } => {
-                if labels.error().is_some() {
-                    return true;
-                }
                 labels.get(base, *name).is_some_and(|value| matcher.finds(value) != *negative)
             }
             // `and` does not short-circuit, so that an error on either side marks the row.
@@ -106,7 +103,6 @@ impl LabelFilterExec {
     /// Like [`Self::matches`], if the filter is one comparison with a label that has the elements of an array.
     fn matches_elements(&self, base: &BaseLabels<'_>, labels: &mut RowLabels) -> Option<bool> {
         let name = match self {
-            Self::Ip { .. } if labels.error().is_some() => return None,
             Self::Text { name, .. } | Self::Ip { name, .. } => *name,
             Self::Number(name, _) | Self::Duration(name, _) | Self::Bytes(name, _) => *name,
             Self::All(_) | Self::Any(_) => return None,

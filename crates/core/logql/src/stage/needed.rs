@@ -26,11 +26,6 @@ impl Needed {
         Self::Some { labels: SmallVec::new(), errors: false }
     }
 
-    /// Returns what is needed to tell whether a row passes `stages`.
-    pub fn to_select(stages: &[Stage]) -> Self {
-        Self::Some { labels: SmallVec::new(), errors: stages.iter().any(Stage::tests_addresses) }
-    }
-
     pub fn add(&mut self, name: NameId) {
         if let Self::Some { labels, errors } = self {
             skald_job::spend(labels.len());

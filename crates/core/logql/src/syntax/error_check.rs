@@ -1,7 +1,7 @@
 //! `| __error__=""` also covers the comparisons after it, so `| __error__="" | status >= 500` drops a line with `"-"`.
 //!
 //! Loki runs such comparisons early, and alerts rely on that. The parser repeats the check where it expands
-//! [aliases](super::alias). So the stages keep their meaning in delete requests, in ingestion rules and in every querier.
+//! [aliases](super::alias). So the stages keep their meaning in stored delete requests and in every querier.
 
 use super::ast::{LabelFilter, Stage};
 use crate::{
@@ -11,7 +11,7 @@ use crate::{
 
 /// Repeats `| __error__=""` after each later comparison of numbers, durations or sizes, unless it follows already.
 /// Filters with `or` are left alone, since Loki reports their errors too.
-pub(super) fn with_repeated_checks(written: Vec<Stage>) -> Vec<Stage> {
+pub(crate) fn with_repeated_checks(written: Vec<Stage>) -> Vec<Stage> {
     let check = Matcher::new(ERROR_NAME, MatchOp::Eq, "").expect("only regular expressions are invalid");
     let check = LabelFilter::Matcher(check);
     let mut stages = Vec::with_capacity(written.len());
@@ -20,7 +20,7 @@ pub(super) fn with_repeated_checks(written: Vec<Stage>) -> Vec<Stage> {
     while let Some(stage) = rest.next() {
         let (mut compares, mut has_or) = (false, false);
         if let Stage::LabelFilter(filter) = &stage {
-            for part in conjuncts(filter) {
+            for part in filter.conjuncts() {
                 match part {
                     LabelFilter::Number(_) | LabelFilter::Duration(_) | LabelFilter::Bytes(_) => compares |= is_checked,
                     LabelFilter::Or(_) => has_or = true,
@@ -34,12 +34,4 @@ pub(super) fn with_repeated_checks(written: Vec<Stage>) -> Vec<Stage> {
         }
     }
     stages
-}
-
-/// Returns the parts of `filter` that must all hold, from left to right.
-fn conjuncts(filter: &LabelFilter) -> Vec<&LabelFilter> {
-    match filter {
-        LabelFilter::And(parts) => parts.iter().flat_map(conjuncts).collect(),
-        _ => vec![filter],
-    }
 }

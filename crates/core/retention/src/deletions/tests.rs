@@ -4,7 +4,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::*;
 
 /// Stages in which `§` is the number of a user, and whether such requests get a screen.
-const STAGES: [(&str, bool); 22] = [
+const STAGES: [(&str, bool); 25] = [
     (r#"| json | user="kim§""#, true),
     (r#"| json | user=~"kim§|lee§""#, true),
     (r#"| json | user=~"(?i)KIM§.*""#, true),
@@ -13,6 +13,9 @@ const STAGES: [(&str, bool); 22] = [
     (r#"|= "login" | json | id>10 | user="kim§""#, true),
     (r#"| json | id>10 | __error__="" | user="kim§""#, true),
     (r#"| json | addr=ip("10.0.0.§")"#, true),
+    (r#"| json | __error__="" | addr=ip("10.0.0.§")"#, true),
+    (r#"| json | __error__!="" or user="kim§""#, true),
+    (r#"| json | id>10 and addr=ip("10.0.0.§")"#, false),
     (r#"| json who="users[*]" | who="kim§""#, true),
     (r#"| json | user_extracted="kim§""#, true),
     (r#"| json | label_format who=user | who="kim§""#, true),

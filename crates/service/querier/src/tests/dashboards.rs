@@ -90,15 +90,17 @@ async fn a_stream_label_that_keep_has_removed_still_renames_a_field() {
 }
 
 #[tokio::test]
-async fn a_line_that_is_cut_after_its_address_passes_ip_in_every_kind_of_query() {
+async fn ip_tests_a_line_that_is_cut_after_its_address_in_every_kind_of_query() {
     let world = folded(|i| format!(r#"{{"n":{i},"a":"10.0.0.{i}","b":"{}"#, if i == 9 { "cut" } else { "\"}" })).await;
-    let stages = "| json | a=ip(`10.0.0.1`)";
+    let stages = "| json | a=ip(`10.0.0.8/31`)";
     let log = pb::LogTask { query: format!("{{app=`a`}} {stages}"), ..log_task(false, 5) };
     assert_eq!(lines(&world, log.clone()).await.len(), 2);
+    let other = pb::LogTask { query: "{app=`a`} | json | a=ip(`10.0.0.1`)".into(), ..log.clone() };
+    assert_eq!(lines(&world, other).await.len(), 1);
     let top = Task::Pick(pb::PickTask { log: Some(log), pick: Some(Pick::Largest("n".into())), ..Default::default() });
     assert_eq!(shown_of(world.run(top).await).len(), 2);
     // Where its error would fail the query, the parser stops before it.
-    for (errors, expect) in [("| drop __error__", "2"), ("| __error__=``", "1"), ("", "1")] {
+    for (errors, expect) in [("| drop __error__", "2"), ("| __error__=``", "1"), ("", "2")] {
         let (series, _) = run_query(&world, &count(&format!("{stages} {errors}")), INSTANT).await;
         assert_eq!(series[0].1[0].1, expect, "{errors}");
     }

@@ -101,7 +101,7 @@ async fn log_queries_find_the_same_lines_before_and_after_a_delete_request() {
         r#"|= "level=error""#,
         r#"|~ "took=.5" != "warn""#,
         r#"| json | status >= 404 | detected_level="error" | line_format "{{.path}}""#,
-        r#"| json | path = ip("10.0.0.1")"#,
+        r#"| json | path != ip("10.0.0.1")"#,
         r#"| pattern "level=<l> <_>" | l=~"w.*""#,
     ];
     for is_deleted in [false, true] {

@@ -211,9 +211,8 @@ impl Pass {
             LabelFilter::Number(comparison) => self.comparison(&comparison.name, filter, is_required),
             LabelFilter::Duration(comparison) => self.comparison(&comparison.name, filter, is_required),
             LabelFilter::Bytes(comparison) => self.comparison(&comparison.name, filter, is_required),
+            LabelFilter::Ip { name, .. } => self.comparison(name, filter, is_required),
             LabelFilter::In(inner) => self.read(&inner.name, Role::Compared),
-            // A row with an error passes, whatever its address.
-            LabelFilter::Ip { name, .. } => self.comparison(name, filter, false),
         }
     }
 

@@ -115,11 +115,18 @@ fn label_choices(filter: &LabelFilter) -> Vec<(&str, Vec<Sign>)> {
         }
         LabelFilter::Ip { name, negative: false, pattern } => {
             let literal = IpMatcher::compile(pattern).ok().map(|ip| ip.literal()).filter(|text| !text.is_empty());
-            Vec::from_iter(literal.map(|text| (&**name, vec![Sign::Text(text.into_bytes()), Sign::Error])))
+            Vec::from_iter(literal.map(|text| (&**name, vec![Sign::Text(text.into_bytes())])))
         }
-        // An error from one part lets a row pass the test of an address in another.
+        LabelFilter::Or(parts) => match &parts[..] {
+            [error, other] if error.demands_error() => {
+                let or_error = |(name, signs): (_, Vec<Sign>)| (name, [signs, vec![Sign::Error]].concat());
+                label_choices(other).into_iter().map(or_error).collect()
+            }
+            _ => Vec::new(),
+        },
+        // The subject lacks an error that another part sets.
         LabelFilter::And(parts) => {
-            parts.iter().filter(|part| !part.tests_addresses()).flat_map(label_choices).collect()
+            parts.iter().flat_map(label_choices).filter(|(_, signs)| !signs.contains(&Sign::Error)).collect()
         }
         _ => Vec::new(),
     }

@@ -133,12 +133,6 @@ impl Stage {
         matches!(self, Self::LineFilter(_) | Self::Search(_) | Self::LabelFilter(_))
     }
 
-    /// Returns whether the stage is a label filter with `ip(…)`. A row with an error passes that, so its result depends on
-    /// whether earlier parsers have read the whole line.
-    pub(crate) fn tests_addresses(&self) -> bool {
-        matches!(self, Self::LabelFilter(filter) if filter.tests_addresses())
-    }
-
     /// Returns whether the stage may change the line.
     pub fn changes_line(&self) -> bool {
         matches!(self, Self::Unpack | Self::Decolorize | Self::LineFormat(_))

@@ -4,6 +4,7 @@ use skald_go_compat::text::REPLACEMENT;
 
 use super::LogExpr;
 use crate::{
+    label_names::ERROR_NAME,
     matcher::{MatchOp, Matcher},
     plain_texts::alternation,
 };
@@ -141,11 +142,16 @@ impl LabelFilter {
         }
     }
 
-    /// Returns whether the filter contains an `ip(…)`.
-    pub(crate) fn tests_addresses(&self) -> bool {
+    /// Returns the parts of the filter that must all hold, from left to right.
+    pub(crate) fn conjuncts(&self) -> Vec<&Self> {
         match self {
-            Self::And(filters) | Self::Or(filters) => filters.iter().any(Self::tests_addresses),
-            other => matches!(other, Self::Ip { .. }),
+            Self::And(parts) => parts.iter().flat_map(Self::conjuncts).collect(),
+            _ => vec![self],
         }
+    }
+
+    /// Returns whether the filter is a matcher that only rows with an error pass.
+    pub(crate) fn demands_error(&self) -> bool {
+        matches!(self, Self::Matcher(matcher) if matcher.name() == ERROR_NAME && !matcher.matches_empty())
     }
 }
