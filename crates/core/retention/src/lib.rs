@@ -24,7 +24,7 @@ pub use cost::check_cost;
 pub use deletion::{Covered, Deletion, DeletionError};
 pub use deletions::Deletions;
 pub use held_period::{HeldPeriod, is_short};
-pub use request::parse_request;
+pub use request::{parse_request, text_to_store};
 pub use rules::{Keep, Retention, SelectorError};
 pub use trusted_time::{Reading, TrustedTime};
 pub use visible::{Hiding, Visible};

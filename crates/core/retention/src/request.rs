@@ -1,6 +1,6 @@
-//! The queries that a new delete request may have.
+//! The queries that a new delete request may have, and the text that is stored for them.
 
-use skald_logql::{LogExpr, parse_allow_empty, parse_stored, syntax::ast::Stage};
+use skald_logql::{LogExpr, anchoring, parse_allow_empty, parse_stored, syntax::ast::Stage};
 
 /// Parses the query of a new delete request.
 ///
@@ -25,6 +25,17 @@ pub fn parse_request(query: &str) -> Result<LogExpr, String> {
         return Err(format!("a delete request cannot use {name}, which works only in queries"));
     }
     Ok(log)
+}
+
+/// Returns the text that is stored for a new request with `query`. That text selects the lines which `query` shows, without
+/// the [failed ones](LogExpr::sparing_failed_lines). It does so in every version, both as a request and as a query.
+///
+/// # Errors
+/// The reason why the request is refused.
+pub fn text_to_store(query: &str) -> Result<String, String> {
+    let log = parse_request(query)?;
+    let sparing = log.sparing_failed_lines()?;
+    Ok(if sparing == log { anchoring::widened(query) } else { anchoring::widened(&sparing.to_string()) })
 }
 
 /// Returns Loki's message for a query that is no log selector, with the reason if that is an inner query.

@@ -873,7 +873,8 @@ paths:
       summary: Create a delete request
       x-methods: [put]
       description: >-
-        Queries hide the lines immediately. They are removed after `compactor.delete_request_cancel_period`. Requires
+        Queries hide the lines immediately. They are removed after `compactor.delete_request_cancel_period`. A line on which
+        a stage fails is spared, unless the query asks for it, as with `__error__!=""`. Requires
         `compactor.retention_enabled`. Parameters are read from the URL.
       x-roles: [compactor]
       parameters:

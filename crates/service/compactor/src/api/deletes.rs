@@ -6,6 +6,9 @@
 //! A user's selector becomes part of the stored query, and the user sees only requests within that selector.
 //! A request is applied again for good, and must not depend on settings. So its matchers on metadata are stored as filters.
 
+#[cfg(test)]
+mod generated_tests;
+
 use std::{str::FromStr, sync::Arc, time::Duration};
 
 use axum::{
@@ -19,9 +22,9 @@ use serde::{Deserialize, Serialize};
 use skald_access::Bound;
 use skald_catalog::DeleteRequest;
 use skald_limits::{DeletionMode, DemoteLabels, Period};
-use skald_logql::{Expr, anchoring, parse_stored};
+use skald_logql::{Expr, parse_stored};
 use skald_model::{TenantId, Timestamp};
-use skald_retention::{Deletion, check_cost, parse_request};
+use skald_retention::{Deletion, check_cost, parse_request, text_to_store};
 use skald_server::{ApiError, Bounded, JobError};
 
 use super::common::{Api, Seconds, bad_request, bad_time, catalog_error, parse_time};
@@ -100,7 +103,6 @@ fn restrict_query(query: String, bound: &Bound, settings: &DemoteLabels) -> Resu
     if bound.is_open() {
         return Ok(query);
     }
-    // `Bound::query` would give the request the meaning that it has as a query.
     let mut log = parse_stored(&query).map_err(|error| bad_request(error.to_string()))?;
     bound.apply_to(&mut log);
     let query = log.to_string();
@@ -109,6 +111,12 @@ fn restrict_query(query: String, bound: &Bound, settings: &DemoteLabels) -> Resu
     }
     let outside = format!("the query asks for streams outside of the user's selector {bound}");
     Err(ApiError::push(StatusCode::FORBIDDEN, outside))
+}
+
+/// Returns the text that is stored for a new request of the user with the selector `bound`.
+fn stored_query(query: String, bound: &Bound, settings: &DemoteLabels) -> Result<String, ApiError> {
+    let query = with_metadata_filters(restrict_query(query, bound, settings)?, settings);
+    text_to_store(&query).map_err(bad_request)
 }
 
 fn job_failed(error: JobError) -> ApiError {
@@ -131,8 +139,7 @@ async fn add(
     let limits = (api.limits)(&tenant);
     let checked = api.deletions.workers.run(move |_| {
         let (from, through) = params.check(now).map_err(bad_request)?;
-        let query = restrict_query(params.query, &bound, &limits.demote_labels)?;
-        let query = anchoring::widened(&with_metadata_filters(query, &limits.demote_labels));
+        let query = stored_query(params.query, &bound, &limits.demote_labels)?;
         check_cost(&query, &pending)
             .map_err(|limit| bad_request(format!("the delete request is too costly: {limit}")))?;
         Ok::<_, ApiError>((query, from, through))
@@ -332,10 +339,23 @@ mod tests {
     }
 
     #[test]
-    fn a_selector_changes_no_stage_of_a_request() {
-        let (bound, stages) = (Bound::parse("{env=`prod`}").unwrap(), r#"| json | __error__="" | status>=500"#);
-        let restricted = restrict_query(format!("{{app=`x`}} {stages}"), &bound, &DemoteLabels::default()).unwrap();
-        assert_eq!(restricted, format!(r#"{{app="x", env="prod"}} {stages}"#));
+    fn a_request_is_stored_as_written_unless_that_would_select_other_lines() {
+        for (bound, query, expect) in [
+            (Bound::default(), "{ app=`x` } | logfmt | a=`b`", "{ app=`x` } | logfmt | a=`b`"),
+            (
+                Bound::default(),
+                "{app=`x`} | json |> `a<_>`",
+                r#"{app="x"} | json | __error__="" |> "a<_>" or "<_>a<_>""#,
+            ),
+            (
+                Bound::parse("{env=`prod`}").unwrap(),
+                "{app=`x`} | json | __error__=`` | status>=500",
+                r#"{app="x", env="prod"} | json | __error__="" | status>=500 | __error__="""#,
+            ),
+        ] {
+            let stored = stored_query(query.into(), &bound, &DemoteLabels::default());
+            assert_eq!(stored.unwrap(), expect);
+        }
     }
 
     #[test]
