@@ -61,12 +61,16 @@ async fn a_request_removes_the_lines_that_it_has_counted() -> Result<()> {
     let verify = async || skaldctl(&skald, "admin", &["bucket", "verify", "--tenant", "t"], query).await;
 
     let text = create("admin", query, &["--dry-run"]).await?;
-    ensure!(text.contains("it covers 20 lines") && text.matches("ann").count() == 5, "{text}");
+    ensure!(text.contains("it covers 10 lines") && text.matches(r#"{"to":"ann"}"#).count() == 5, "{text}");
+    ensure!(text.contains("it spares 10 lines") && !text.contains("no JSON"), "{text}");
     let text = create("admin", r#"{app="shop"} |= "nan""#, &["--dry-run"]).await?;
     ensure!(text.contains("it covers 0 lines") && listed().await? == json!([]), "{text}");
 
     let created: Value = serde_json::from_str(&create("admin", query, &["-o", "jsonl"]).await?)?;
-    ensure!(created["lines"] == 20 && created["request_id"] == listed().await?[0]["request_id"], "{created}");
+    ensure!(created["lines"] == 10 && created["request_id"] == listed().await?[0]["request_id"], "{created}");
+    ensure!(created["spared_lines"] == 10, "{created}");
+    let text = create("admin", created["spared_query"].as_str().context("a query for the spared lines")?, &[]).await?;
+    ensure!(text.contains("it covers 10 lines") && !text.contains("spares"), "{text}");
     // Queries hide the lines, and a replaced object keeps them after they are removed.
     ensure!(create("admin", query, &["--dry-run"]).await?.contains("it covers 0 lines"));
     let (is_erased, text) = verify().await?;
@@ -76,11 +80,11 @@ async fn a_request_removes_the_lines_that_it_has_counted() -> Result<()> {
     ensure!(!is_erased && text.contains(": 24 lines") && text.contains("found        seg/"), "{text}");
     let wider = ["delete", "create", query, "--since=80d", "--dry-run"];
     let text = skaldctl(&skald, "admin", &wider, "").await?.1;
-    ensure!(text.contains("it covers 4 lines"), "{text}");
+    ensure!(text.contains("it covers 2 lines") && text.contains("it spares 2 lines"), "{text}");
 
     let text = create("eraser", r#"{app="shop"} |= "bob""#, &[]).await?;
     let requests = listed().await?;
-    let id = requests[1]["request_id"].as_str().context("a second request")?;
+    let id = requests[2]["request_id"].as_str().context("a third request")?;
     ensure!(text.contains(id) && text.contains("could not be counted") && text.contains("lacks the right"), "{text}");
     Ok(())
 }

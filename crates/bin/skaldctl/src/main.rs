@@ -12,7 +12,7 @@
 //! - `parsing`: the command line. `logcli`: that when the program is called by that name.
 //! - `cli`: the options of each command.
 //! - `values`: the types and parsers of option values.
-//! - `time`, `error`, `terminal`: timestamps, exit statuses, and the escaping of all output.
+//! - `time`, `error`, `terminal`, `shell`: timestamps, exit statuses, the escaping of all output, and of commands to copy.
 //!
 //! Results go to stdout and all other messages to stderr, so that pipes carry only data.
 //!
@@ -43,6 +43,7 @@ mod response;
 mod retry;
 mod secret;
 mod session;
+mod shell;
 mod table;
 mod terminal;
 mod time;

@@ -2,6 +2,7 @@
 
 mod count;
 mod create;
+mod spared;
 
 use jiff::tz::TimeZone;
 use reqwest::Method;

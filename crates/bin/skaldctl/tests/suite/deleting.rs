@@ -44,13 +44,36 @@ async fn no_failure_of_the_count_prevents_a_request_or_passes_for_zero() {
 }
 
 #[tokio::test]
+async fn spared_lines_are_counted_or_named_as_unknown() {
+    let hint = "repeat the command with the query\n  '{a=\"b\"} | json | __error__!=\"\"'\n";
+    // The responses before that to the request, a part of the output, and whether it has the hint.
+    let cases = [
+        (vec![NO_LIMITS, TWO, NO_LIMITS, TWO], "it covers 2 lines", false),
+        (vec![NO_LIMITS, NONE, NO_LIMITS, TWO], "it spares 2 lines that the query shows", true),
+        (vec![NO_LIMITS, TWO, NO_LIMITS, (500, "too slow")], "too slow", true),
+        (vec![NO_LIMITS, TWO, NO_LIMITS, lacking(TWO.1)], "of yesterday", true),
+        (vec![(403, "lacks the right")], "it spares any line on which a stage fails", true),
+    ];
+    for (responses, part, has_hint) in cases {
+        let server = Server::start(responses.into_iter().chain([CREATED])).await;
+        let run = server.run(&["delete", "create", "{a=`b`} | json", RANGE[0], RANGE[1]], b"").await;
+        assert!(run.code == Some(0) && run.stdout.contains(part), "{part}: {run:?}");
+        assert_eq!((run.stdout.ends_with(hint), run.stdout.contains("spares")), (has_hint, has_hint), "{run:?}");
+        let received = server.received();
+        let request = &received.last().unwrap().uri;
+        assert!(request.starts_with("/loki/api/v1/delete?") && request.contains("__error__"), "{request}");
+    }
+}
+
+#[tokio::test]
 async fn a_failed_dry_run_or_a_missing_range_sends_no_request() {
-    let cases: [(&[&str], i32, &str); 7] = [
+    let cases: [(&[&str], i32, &str); 8] = [
         (&["{a=`b`}", "--since=1h", "--dry-run", "--org-id=a|b"], 1, "has one tenant"),
         (&["{a=`b`}", "--since=1h", "--dry-run", "--org-id=*"], 1, "has one tenant"),
         (&["{a=`b`}"], 2, "--since"),
         (&["{a=`b`}", "--since=1h", "--dry-run"], 1, "lacks the right"),
         (&["{a=`b`} | search `x`", "--since=1h", "--dry-run"], 1, "cannot have a search stage"),
+        (&["{a=`b`} | json | c=ip(`::1`) or __error__!=``", "--since=1h", "--dry-run"], 1, "in an earlier stage"),
         (&["{a=`b`} | last 1 per a", "--since=1h", "--dry-run"], 1, "invalid query expression"),
         (&["{a=`b`}", "--since=1h", "--to=2200-01-01", "--dry-run"], 1, "in the future"),
     ];

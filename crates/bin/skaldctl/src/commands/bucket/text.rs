@@ -10,6 +10,7 @@ use crate::{
     cli::BucketArgs,
     printout::Printout,
     session::Session,
+    shell,
     time::{rfc3339_millis, rfc3339_nanos},
 };
 
@@ -46,9 +47,7 @@ pub(super) fn repair_command(bucket: &BucketArgs) -> String {
 }
 
 fn quoted(path: &Path) -> String {
-    let text = path.display().to_string();
-    let is_plain = text.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c));
-    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
+    shell::quoted(&path.display().to_string())
 }
 
 /// Describes a loss record, with a line for each of its extents.

@@ -4,11 +4,7 @@ use anyhow::{Context, bail, ensure};
 use serde::Deserialize;
 use skald_http_formats::MAY_LACK_LINES;
 use skald_limits::Period;
-use skald_logql::{
-    LogExpr, MatchOp, Matcher,
-    label_names::ERROR_NAME,
-    syntax::ast::{LabelFilter, Stage},
-};
+use skald_logql::{LogExpr, MatchOp, Matcher};
 use skald_model::SERVICE_NAME_LABEL;
 
 use crate::{
@@ -58,7 +54,7 @@ struct Limits {
 /// If a request fails, or no line is found although there may be some.
 pub(super) async fn count(session: &Session, log: &LogExpr, range: Range, samples_max: usize) -> anyhow::Result<Count> {
     let LimitsResponse { limits } = session.client.get("loki/api/v1/drilldown-limits", Vec::new()).await?;
-    let mut log = as_query(log);
+    let mut log = log.filtering();
     let mut count = Count { lines: 0, gap: None, samples: Vec::new() };
     // A delete request may select all streams, and a query may not.
     if log.matchers.iter().all(Matcher::matches_empty) {
@@ -93,27 +89,6 @@ pub(super) async fn count(session: &Session, log: &LogExpr, range: Range, sample
         bail!("{gap}");
     }
     Ok(count)
-}
-
-/// Returns the query that selects the lines of a delete request. In a query, `__error__=""` would also cover later
-/// comparisons, so it gets another spelling.
-fn as_query(request: &LogExpr) -> LogExpr {
-    fn respell(filter: &mut LabelFilter) {
-        match filter {
-            LabelFilter::Matcher(it) if (it.name(), it.op(), it.value()) == (ERROR_NAME, MatchOp::Eq, "") => {
-                *it = Matcher::new(ERROR_NAME, MatchOp::NotRe, ".+").expect("a valid regular expression");
-            }
-            LabelFilter::And(parts) => parts.iter_mut().for_each(respell),
-            _ => {}
-        }
-    }
-    let mut log = request.filtering();
-    for stage in &mut log.stages {
-        if let Stage::LabelFilter(filter) = stage {
-            respell(filter);
-        }
-    }
-    log
 }
 
 /// Splits `range` into parts that one query may cover, newest first. LogQL's ranges are whole milliseconds, so the oldest
@@ -156,13 +131,6 @@ async fn read(session: &Session, log: &LogExpr, range: Range, limit: usize) -> a
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_check_for_errors_covers_no_later_comparison() {
-        let request = skald_logql::parse_stored("{a=`b`} | json | __error__=`` and a=`b` | n > 1").unwrap();
-        let query = skald_logql::parse_log_selector(&as_query(&request).to_string()).unwrap();
-        assert_eq!(query, skald_logql::parse_stored("{a=`b`} | json | __error__!~`.+` and a=`b` | n > 1").unwrap());
-    }
 
     #[test]
     fn parts_cover_the_range_within_the_limits() {

@@ -6,11 +6,13 @@ use anyhow::{Context, anyhow, ensure};
 use jiff::tz::TimeZone;
 use reqwest::Method;
 use serde_json::json;
-use skald_retention::parse_request;
+use skald_retention::{parse_request, text_to_store};
+use tokio::time::{Instant, timeout_at};
 
 use super::{
     PATH,
     count::{Count, count},
+    spared::Spared,
 };
 use crate::{
     cli::{DeleteCreateArgs, OutputArgs, ServerArgs},
@@ -43,41 +45,73 @@ pub(super) async fn create(session: &Session, server: &ServerArgs, args: &Delete
         let is_several = server.org_id().is_some_and(|id| id.contains('|') || id.split(':').next() == Some("*"));
         ensure!(!is_several, "a delete request has one tenant, so name it in --org-id");
         ensure!(range.end <= session.now, "deletes in the future are not allowed");
-        let count = count_request(session, args, range, SAMPLES_MAX).await.context("the dry run has failed")?;
+        let counts = count_request(session, &args.query, range, SAMPLES_MAX, None).await;
+        let count = counts.covered.context("the dry run has failed")?;
         let output = OutputArgs { include_common_labels: true, ..OutputArgs::default() };
         Printer::to_stdout(session, &output).page(&count.samples)?;
-        return report(session, "nothing is deleted: this is a dry run", None, range, &Ok(count));
+        let counts = Counts { covered: Ok(count), spared: counts.spared };
+        return report(session, "nothing is deleted: this is a dry run", None, range, &counts);
     }
     if session.is_logcli {
-        send(session, args, range).await?;
+        send(session, args, args.query.clone(), range).await?;
         session.notes.print(&format!("a delete request {} is created", describe(range)));
         return session.print(NO_RECORDS, "Delete request created successfully\n");
     }
     // The request hides its lines at once, so they are counted before. No failure of the count prevents it.
-    let count = tokio::time::timeout(COUNT_TIMEOUT, count_request(session, args, range, 0)).await;
-    let count = count.unwrap_or_else(|_| Err(anyhow!("the queries took longer than {COUNT_TIMEOUT:?}")));
-    let id = send(session, args, range).await?;
+    let counts = count_request(session, &args.query, range, 0, Some(Instant::now() + COUNT_TIMEOUT)).await;
+    // The request gets the text that was counted. Whether another query is valid is the server's decision.
+    let query = text_to_store(&args.query).unwrap_or_else(|_| args.query.clone());
+    let id = send(session, args, query, range).await?;
     let outcome = match &id {
         Some(id) => format!("the delete request {id} is created"),
         None => "the delete request is created; `skaldctl delete list` shows its ID".to_owned(),
     };
-    report(session, &outcome, id.as_deref(), range, &count)
+    report(session, &outcome, id.as_deref(), range, &counts)
+}
+
+/// The lines that the query of a request shows.
+struct Counts {
+    covered: anyhow::Result<Count>,
+    /// `None` if the request covers all of them.
+    spared: Option<Spared>,
 }
 
 async fn count_request(
     session: &Session,
-    args: &DeleteCreateArgs,
+    query: &str,
     range: Range,
     samples_max: usize,
-) -> anyhow::Result<Count> {
-    let log = parse_request(&args.query).map_err(anyhow::Error::msg)?;
+    deadline: Option<Instant>,
+) -> Counts {
+    let parsed = text_to_store(query).and_then(|stored| Ok((parse_request(query)?, parse_request(&stored)?)));
+    let (shown, stored) = match parsed {
+        Ok(parsed) => parsed,
+        Err(problem) => return Counts { covered: Err(anyhow!(problem)), spared: None },
+    };
     // A delete request includes its end.
-    count(session, &log, Range { end: range.end.saturating_add(1), ..range }, samples_max).await
+    let range = Range { end: range.end.saturating_add(1), ..range };
+    let count = async |log, samples_max| {
+        let counting = count(session, log, range, samples_max);
+        let Some(deadline) = deadline else { return counting.await };
+        let counted = timeout_at(deadline, counting).await;
+        counted.unwrap_or_else(|_| Err(anyhow!("the queries took longer than {COUNT_TIMEOUT:?}")))
+    };
+    let covered = count(&stored, samples_max).await;
+    let mut spared = Spared::of(&shown);
+    if let (Some(spared), Ok(covered)) = (&mut spared, &covered) {
+        spared.set_lines(count(&shown, 0).await, covered);
+    }
+    Counts { covered, spared }
 }
 
 /// Sends the request, and returns its ID if the server names it.
-async fn send(session: &Session, args: &DeleteCreateArgs, range: Range) -> anyhow::Result<Option<String>> {
-    let mut params = vec![("query", args.query.clone()), ("start", utc(range.start))];
+async fn send(
+    session: &Session,
+    args: &DeleteCreateArgs,
+    query: String,
+    range: Range,
+) -> anyhow::Result<Option<String>> {
+    let mut params = vec![("query", query), ("start", utc(range.start))];
     // The server refuses an end in its future, so the present is left to its own clock.
     params.extend((args.range.to != Moment::BeforeNow(Duration::ZERO)).then(|| ("end", utc(range.end))));
     params.extend(args.max_interval.iter().filter(|text| !text.is_empty()).map(|text| ("max_interval", text.clone())));
@@ -90,21 +124,30 @@ fn report(
     outcome: &str,
     id: Option<&str>,
     range: Range,
-    count: &anyhow::Result<Count>,
+    Counts { covered, spared }: &Counts,
 ) -> anyhow::Result<()> {
-    let (lines, problem) = match count {
+    let (lines, problem) = match covered {
         Ok(count) => (Some(count.lines), count.gap.clone()),
         Err(failure) => (None, Some(error::text(failure))),
     };
     let (start, end) = (utc(range.start), utc(range.end));
-    let record = json!({"request_id": id, "start": start, "end": end, "lines": lines, "count_error": problem});
+    let record = json!({
+        "request_id": id,
+        "start": start,
+        "end": end,
+        "lines": lines,
+        "count_error": problem,
+        "spared_lines": spared.as_ref().map_or(Some(0), Spared::lines),
+        "spared_query": spared.as_ref().and_then(Spared::query),
+    });
     let times = describe(range);
     let found = match (lines.map(|lines| counted(lines, "line")), problem) {
         (Some(lines), None) => format!("it covers {lines} {times}"),
         (Some(lines), Some(gap)) => format!("it covers at least {lines} {times}; not all could be counted: {gap}"),
         (None, problem) => format!("its lines {times} could not be counted: {}", problem.unwrap_or_default()),
     };
-    session.print([record], format!("{outcome}\n{found}\n"))
+    let spared = spared.as_ref().map(Spared::describe).unwrap_or_default();
+    session.print([record], format!("{outcome}\n{found}\n{spared}"))
 }
 
 fn describe(range: Range) -> String {
