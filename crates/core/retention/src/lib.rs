@@ -31,7 +31,7 @@ pub use deletions::Deletions;
 pub use history::{Cause, History, Moment, RETENTION_DELAY, Replaced};
 pub use inherit::StreamRules;
 pub use record::{Configured, RetentionRecord, Subject};
-pub use request::parse_request;
+pub use request::{parse_request, text_to_store};
 pub use rule_set::RuleSet;
 pub use rules::{Keep, Retention, SelectorError};
 pub use trusted_time::{Reading, TrustedTime};
