@@ -5,8 +5,9 @@
 //! crash between dropping and removing leaves unreferenced files, which the next startup removes.
 //!
 //! `open` locks the directory. `reserve` lets a flush free space even on a full disk. `replay` reads the files
-//! back. `kept` holds the files with standby frames.
+//! back. `kept` holds the files with standby frames, and `flushed` those of recent commits.
 
+mod flushed;
 mod kept;
 mod open;
 mod origin;
@@ -14,7 +15,7 @@ mod replay;
 mod reserve;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
     path::{Path, PathBuf},
     sync::{
@@ -31,6 +32,7 @@ use skald_model::Writer;
 use crate::{
     cluster::Cluster,
     coverage::Coverage,
+    flushed::FlushedObject,
     manifest::{ArrivalRange, FrozenFiles, Manifest},
     scan::header,
 };
@@ -46,6 +48,8 @@ const MANIFEST: &str = "writer";
 const CLUSTER: &str = "cluster";
 /// Name of the file with the coverage.
 const COVERAGE: &str = "coverage";
+/// Name of the file with the committed objects whose files are kept.
+const FLUSHED: &str = "flushed";
 /// Suffix of the names of indexes.
 const INDEX_SUFFIX: &str = ".idx";
 /// Suffix of WAL file names.
@@ -106,6 +110,7 @@ struct State {
     files: BTreeMap<u64, (u32, u64)>,
     next_file: u64,
     coverage: Coverage,
+    flushed: Vec<FlushedObject>,
     salts: u64,
 }
 
@@ -169,7 +174,7 @@ impl WalDir {
         Ok(frozen)
     }
 
-    /// Records that the object of `seq` is durable in the bucket, then removes its files.
+    /// Records that the object of `seq` is in the bucket, then removes its files unless they are kept.
     ///
     /// # Errors
     /// If the manifest cannot be written. Nothing has changed then, and the call can be retried. A failure to remove a
@@ -298,9 +303,10 @@ impl WalDir {
     }
 
     fn remove_unneeded(&self, state: &mut State) {
+        let flushed: BTreeSet<u64> = state.flushed.iter().flat_map(FlushedObject::numbers).collect();
         let State { manifest, files, .. } = state;
         files.retain(|&number, &mut (salt, _)| {
-            if manifest.needs(number) {
+            if manifest.needs(number) || flushed.contains(&number) {
                 return true;
             }
             // The index goes first: without its file, it would look like a loss.

@@ -5,13 +5,15 @@
 //!
 //! Each memtable has its own files. When the memtable is frozen, the manifest lists them with the sequence number that
 //! its object will have in the bucket. When the object is committed, they are removed.
-//! A file with standby frames is *kept* beyond that, until the ingester releases it.
+//! A file is *kept* beyond that, until the ingester releases it, if it has standby frames or the bucket may still forget
+//! its object.
 //!
 //! - [`record`] and [`scan`]: the file format (`docs/format/wal.md`), without I/O.
 //! - [`manifest`]: the small file `writer`, which maps sequence numbers to files.
 //! - [`Cluster`]: the small file `cluster`, which ties the directory to a bucket.
 //! - [`Origin`]: the small file `origin`, which says where the directory was last used.
 //! - [`Coverage`]: the small file `coverage`, with the objects that cover the frames of kept files.
+//! - [`FlushedObject`]: the small file `flushed`, with the committed objects whose files are kept.
 //! - [`Damage`]: the records that a file has lost, according to its index.
 //! - [`WalDir`]: a locked directory with its manifest, and replay.
 //! - [`Wal`]: the writer thread, with group commit and an fdatasync before each acknowledgement.
@@ -19,6 +21,7 @@ mod cluster;
 mod coverage;
 mod damage;
 mod dir;
+mod flushed;
 mod index;
 pub mod manifest;
 pub mod record;
@@ -30,6 +33,7 @@ pub use cluster::Cluster;
 pub use coverage::{Coverage, SettledFile};
 pub use damage::{Damage, FileReport};
 pub use dir::{Inspected, KeptFile, Origin, Recovered, WalDir, WalError};
+pub use flushed::FlushedObject;
 pub use index::Summary;
 pub use manifest::{ArrivalRange, FrozenFiles, Manifest};
 pub use record::{Location, Record};

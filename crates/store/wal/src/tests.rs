@@ -3,6 +3,7 @@
 mod crash;
 mod damage;
 mod failures;
+mod flushed;
 mod kept;
 
 use std::{

@@ -14,14 +14,14 @@ use skald_model::{BatchError, StreamBatch, Writer};
 use skald_replica::{Frame, FrameError};
 
 use super::{
-    CLUSTER, COVERAGE, INDEX_SUFFIX, MANIFEST, SUFFIX, State, WalDir, WalError, origin::Origin, parse_name, position,
-    read,
+    CLUSTER, COVERAGE, FLUSHED, INDEX_SUFFIX, MANIFEST, SUFFIX, State, WalDir, WalError, origin::Origin, parse_name,
+    position, read,
 };
 use crate::{
     cluster::Cluster,
     coverage::Coverage,
     damage::Damage,
-    index,
+    flushed, index,
     manifest::{FrozenFiles, Manifest},
     scan::{Found, Scan, unknown_version},
     text::TextError,
@@ -50,7 +50,7 @@ pub struct Recovered {
     /// True if the directory was in use but has no readable manifest. The log then continues under a new writer id, and
     /// all rows in the files are flushed again.
     pub manifest_lost: bool,
-    /// Damage to the manifest and the files `cluster` and `coverage`. Replay finds that of the other files.
+    /// Damage to the manifest and the files `cluster`, `coverage` and `flushed`. Replay finds that of the other files.
     pub damage: Vec<Damage>,
     /// No earlier [`WalDir::position`] was higher, unless the volume was rolled back.
     pub end: u64,
@@ -85,8 +85,11 @@ impl WalDir {
         let next_file = files.keys().last().map_or(1, |last| last + 1).max(manifest.active_from);
         // Without it, the frames are covered again or taken over.
         let mut coverage = read_text(&*disk, path, COVERAGE, Coverage::decode, &mut damage)?.unwrap_or_default();
-        coverage.settled.retain(|settled| files.get(&settled.number).is_some_and(|&(salt, _)| salt == settled.salt));
-        let state = State { manifest, cluster, files, next_file, coverage, salts: entropy };
+        let exists = |number, salt| files.get(&number).is_some_and(|&(found, _)| found == salt);
+        coverage.settled.retain(|settled| exists(settled.number, settled.salt));
+        let mut flushed = read_text(&*disk, path, FLUSHED, flushed::decode, &mut damage)?.unwrap_or_default();
+        flushed.retain(|object| object.files.iter().all(|&(number, salt)| exists(number, salt)));
+        let state = State { manifest, cluster, files, next_file, coverage, flushed, salts: entropy };
         let dir = Self {
             disk,
             path: path.to_path_buf(),
