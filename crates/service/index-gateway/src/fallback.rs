@@ -1,17 +1,20 @@
 //! The fallback to replicas after damage: leaves out the objects that it cannot read, and adds copies of their rows.
 
-use std::{collections::HashMap, ops::Range};
+use std::{collections::HashMap, ops::Range, time::Duration};
 
 use skald_catalog::{CatalogError, Entry, EntryKey, Extent, LossRecord, LossState, LossSubject, View};
 use skald_model::{TenantId, Timestamp};
 use skald_segment::Level;
 use skald_wire::pb;
-use tokio::sync::Mutex;
+use tokio::{sync::Mutex, time::Instant};
 
 use crate::{losses::lost_replicas, shard::ShardReader};
 
 /// Number of remembered searches for copies. They are needed only until a compactor's next round.
 const SEARCHES_MAX: usize = 256;
+
+/// Time after which a search is repeated, because an ingester may have put a lost copy back.
+const SEARCH_AGE_MAX: Duration = Duration::from_secs(5);
 
 /// The changes that damage makes to a response. Nearly always there are none.
 #[derive(Default)]
@@ -66,11 +69,17 @@ impl Query<'_> {
     }
 }
 
+/// The result of a search for copies.
+struct Search {
+    copies: Option<Vec<Entry>>,
+    at: Instant,
+}
+
 /// Plans fallbacks.
 #[derive(Default)]
 pub(crate) struct FallbackPlanner {
     /// The copies of folded sections. All tasks of a query ask at once, and the lock lets only the first search.
-    searches: Mutex<HashMap<Vec<EntryKey>, Option<Vec<Entry>>>>,
+    searches: Mutex<HashMap<Vec<EntryKey>, Search>>,
 }
 
 impl FallbackPlanner {
@@ -111,14 +120,14 @@ impl FallbackPlanner {
     ) -> Result<Option<Vec<Entry>>, CatalogError> {
         let keys: Vec<EntryKey> = sections.iter().map(Entry::key).collect();
         let mut searches = self.searches.lock().await;
-        if !searches.contains_key(&keys) {
+        if searches.get(&keys).is_none_or(|search| search.at.elapsed() >= SEARCH_AGE_MAX) {
             let copies = shard.catalog().copies(query.view.root(), sections).await?;
             if searches.len() == SEARCHES_MAX {
                 searches.clear();
             }
-            searches.insert(keys.clone(), copies);
+            searches.insert(keys.clone(), Search { copies, at: Instant::now() });
         }
-        let Some(mut copies) = searches[&keys].clone() else { return Ok(None) };
+        let Some(mut copies) = searches[&keys].copies.clone() else { return Ok(None) };
         let range = query.range();
         copies.retain(|copy| copy.section.overlaps(range.start, range.end));
         let unreadable = &query.request.unreadable;

@@ -20,6 +20,7 @@ use super::context::Context;
 use crate::{error::CompactError, inspect::COPY_NOT_SERVED, rewrite::Group, round::JobQueue, summary::FoldSummary};
 
 /// An object that the store did not serve comes back without a new size or age, so it is read again after this time.
+/// So is a recent folded one, because an ingester may put its lost inputs back.
 const NOT_SERVED_RETRY: Duration = Duration::from_secs(20);
 
 /// Heals one object at a time.
@@ -74,8 +75,10 @@ impl HealJob {
             Err(error) => return Err(error.into()),
         };
         let loss = recorded(context, &object).filter(|loss| loss.state.lacks_rows());
+        let recent = Timestamp(context.wall_clock.now_ns()).earlier_by(context.config.grace);
+        let is_recent = keys::created_at(&object).is_some_and(|created| created >= recent);
         let is_unchanged = loss.zip(self.versions.get(&object)).is_some_and(|(loss, (known, read_at))| {
-            let may_return = loss.cause == NOT_SERVED || loss.cause.ends_with(COPY_NOT_SERVED);
+            let may_return = is_recent || loss.cause == NOT_SERVED || loss.cause.ends_with(COPY_NOT_SERVED);
             *known == version && (!may_return || context.clock.now() < *read_at + NOT_SERVED_RETRY)
         });
         if is_unchanged && !context.state.has_damaged_unfolded_object() {

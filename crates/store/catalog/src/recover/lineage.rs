@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, TryStreamExt, future::BoxFuture, stream};
 use skald_blob::{BlobError, NOT_SERVED};
 use skald_model::{CommitVector, TenantId, Timestamp, imported};
 
@@ -39,42 +39,84 @@ impl Catalog {
     /// # Errors
     /// If the bucket fails, or does not serve an object that leads to the copies.
     pub async fn try_copies(&self, root: &Root, entries: &[Entry]) -> Result<Option<Vec<Entry>>, CatalogError> {
-        let inputs = match self.inputs_of_commit(root, entries).await {
-            Ok(inputs) => inputs,
-            Err(CatalogError::Blob(BlobError::NotFound { .. }) | CatalogError::Format { .. }) => None,
-            Err(error) => return Err(error),
-        };
-        Ok(inputs.and_then(|inputs| select_copies(entries, &inputs)))
+        match self.find_copies(root, entries).await {
+            Err(CatalogError::Blob(BlobError::NotFound { .. }) | CatalogError::Format { .. }) => Ok(None),
+            found => found,
+        }
     }
 
-    /// The sections that were removed or consumed by the commit that added `entries`.
-    async fn inputs_of_commit(&self, root: &Root, entries: &[Entry]) -> Result<Option<Vec<Entry>>, CatalogError> {
-        let Some(first) = entries.first() else { return Ok(None) };
-        let after = self.first_root_with(root, first).await?;
-        let before = match after.generation {
-            0 | 1 => Some(Root::genesis(self.shard())),
-            generation => self.root(generation - 1).await?,
-        };
-        let Some(before) = before.filter(|before| before.commit == after.parent) else { return Ok(None) };
-        let Some(mut inputs) = self.consumed_between(&before, &after).await? else { return Ok(None) };
-        let kept = self.entries_beside(&after, entries).await?;
-        let earlier = self.entries_beside(&before, entries).await?;
+    /// A store that forgets its last writes may lose a merge together with the fold before it. So a folded input that is
+    /// lost too is replaced by its own copies.
+    fn find_copies<'a>(
+        &'a self,
+        root: &'a Root,
+        entries: &'a [Entry],
+    ) -> BoxFuture<'a, Result<Option<Vec<Entry>>, CatalogError>> {
+        Box::pin(async move {
+            let Some((before, after)) = self.roots_around(root, entries).await? else { return Ok(None) };
+            let Some(inputs) = self.inputs_between(&before, &after, entries).await? else { return Ok(None) };
+            let Some(selected) = select_copies(entries, &inputs) else { return Ok(None) };
+            let mut by_object: BTreeMap<Arc<str>, Vec<Entry>> = BTreeMap::new();
+            selected.into_iter().for_each(|copy| by_object.entry(copy.object.clone()).or_default().push(copy));
+            let mut copies = BTreeMap::new();
+            for (object, mut sections) in by_object {
+                if keys::created_at(&object).is_some() && self.is_lost(&object).await? {
+                    let Some(earlier) = self.find_copies(&before, &sections).await? else { return Ok(None) };
+                    sections = earlier;
+                }
+                copies.extend(sections.into_iter().map(|copy| (copy.key(), copy)));
+            }
+            Ok(Some(copies.into_values().collect()))
+        })
+    }
+
+    async fn is_lost(&self, object: &str) -> Result<bool, CatalogError> {
+        Ok(match self.read_footer(object).await? {
+            LogRead::Found(_) => false,
+            LogRead::Absent => true,
+            LogRead::Corrupt(cause) => cause != NOT_SERVED,
+        })
+    }
+
+    /// The sections in the windows of `entries` that were removed or consumed between the two roots.
+    async fn inputs_between(
+        &self,
+        before: &Root,
+        after: &Root,
+        entries: &[Entry],
+    ) -> Result<Option<Vec<Entry>>, CatalogError> {
+        let Some(mut inputs) = self.consumed_between(before, after).await? else { return Ok(None) };
+        let kept = self.entries_beside(after, entries).await?;
+        let earlier = self.entries_beside(before, entries).await?;
         inputs.extend(earlier.into_iter().filter(|(key, _)| !kept.contains_key(key)).map(|(_, entry)| entry));
         Ok(Some(inputs))
     }
 
-    /// The oldest stored root that has `entry`. An entry never returns once it is removed, so bisection finds it.
-    async fn first_root_with(&self, root: &Root, entry: &Entry) -> Result<Root, CatalogError> {
-        let mut first = root.clone();
-        let mut without = 0;
-        while without + 1 < first.generation {
-            let middle = without.midpoint(first.generation);
-            match self.root(middle).await? {
-                Some(root) if self.has_entry(&root, entry).await? => first = root,
-                _ => without = middle,
+    /// The last readable root without `entries`, and the first with them. An entry never returns once it is removed, so
+    /// bisection finds them. They are adjacent unless the roots between them are lost.
+    async fn roots_around(&self, root: &Root, entries: &[Entry]) -> Result<Option<(Root, Root)>, CatalogError> {
+        let Some(entry) = entries.first() else { return Ok(None) };
+        let mut between: Vec<u64> = self.roots().await?.iter().rev().map(|age| age.generation).collect();
+        between.retain(|&generation| generation < root.generation);
+        let (mut before, mut after) = (None, root.clone());
+        while !between.is_empty() {
+            let middle = between.len() / 2;
+            match self.root(between[middle]).await {
+                Ok(Some(root)) if self.has_entry(&root, entry).await? => {
+                    after = root;
+                    between.truncate(middle);
+                }
+                Ok(Some(root)) => {
+                    before = Some(root);
+                    between.drain(..=middle);
+                }
+                Err(error) if !error.is_unreadable() => return Err(error),
+                Ok(None) | Err(_) => _ = between.remove(middle),
             }
         }
-        Ok(first)
+        let before = before.or_else(|| after.collected.is_empty().then(|| Root::genesis(self.shard())));
+        let is_ancestor = |before: &Root| before.generation + 1 < after.generation || before.commit == after.parent;
+        Ok(before.filter(is_ancestor).map(|before| (before, after)))
     }
 
     async fn has_entry(&self, root: &Root, entry: &Entry) -> Result<bool, CatalogError> {
