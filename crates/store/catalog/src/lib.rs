@@ -44,7 +44,7 @@ pub use error::CatalogError;
 pub use keys::{SHARD_ZERO, Shard};
 pub use log::{
     Bucket, CommitOutcome, Correction, FlushBody, FlushOutcome, Gap, LogEnd, LogListing, LogRead, LogWriter, MISSING,
-    MISSING_OBJECTS_MAX, Registration, Volume, WatermarkRecord, corruption_cause, decode_seal_archive,
+    MISSING_OBJECTS_MAX, Registration, Remedy, Volume, WatermarkRecord, corruption_cause, decode_seal_archive,
 };
 pub use plan::{
     Absence, DayShape, FoldPolicy, GRACE, Garbage, MergeGroup, MergeJob, MergePolicy, MergeReason, NewDays, References,

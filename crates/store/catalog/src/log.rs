@@ -25,7 +25,7 @@ pub use self::{
     outline::Registration,
     retired::decode_seal_archive,
     watermark::{LogListing, WatermarkRecord},
-    writer::{Bucket, CommitOutcome, Correction, Gap, LogEnd, LogWriter, Volume},
+    writer::{Bucket, CommitOutcome, Correction, Gap, LogEnd, LogWriter, Remedy, Volume},
 };
 use crate::{
     client::{CREATE_ATTEMPTS, Catalog},

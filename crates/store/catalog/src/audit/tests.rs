@@ -109,7 +109,7 @@ async fn with_records(seq: u64) -> (Catalog, LossRecord) {
     let (cluster, default_format) = catalog.name_cluster(ClusterId(7), SegmentFormat::V2).await.unwrap();
     catalog.register_writer(&writer("a")).await.unwrap();
     catalog.store().put(&keys::log_key(&writer("a"), 1), "rows".into()).await.unwrap();
-    let watermark = WatermarkRecord { cluster, seq, wal_position: 0, default_format };
+    let watermark = WatermarkRecord { cluster, seq, wal_position: 0, default_format, outline_seq: 0 };
     catalog.store().put("heads/a", watermark.encode()).await.unwrap();
     let loss = LossRecord::new(LossSubject::Object("x".into()), "gone", LossState::Healed, Vec::new(), Timestamp(0));
     catalog.report_loss(&loss, CommitId(1)).await.unwrap();

@@ -43,6 +43,11 @@ pub struct Registration {
 }
 
 impl Registration {
+    /// The first object of the newest outline, or 0 without one.
+    pub(super) fn last_outline_seq(&self) -> u64 {
+        self.outlines.last().map_or(0, |outline| outline.first_seq)
+    }
+
     fn extents_at(&self, seq: u64) -> Option<&[Extent]> {
         self.outlines.iter().rfind(|outline| outline.first_seq <= seq).map(|outline| &outline.extents[..])
     }
@@ -124,13 +129,22 @@ impl Catalog {
     }
 
     /// Extents that include all rows of the flushed object at `position`, without reading it. They are
-    /// [`Extent::UNKNOWN`] if its writer left no outline.
+    /// [`Extent::UNKNOWN`] if its writer left no outline, or the store may have forgotten it.
     ///
     /// # Errors
     /// If the bucket fails.
     pub async fn outline(&self, position: &LogPosition) -> Result<Vec<Extent>, CatalogError> {
+        // Read first, so that a concurrent flush cannot put it ahead of the registration.
+        let watermark = self.watermark_record(&position.writer).await?;
         let registration = self.registration(&position.writer).await?;
-        Ok(registration.extents_at(position.seq).map_or_else(|| vec![Extent::UNKNOWN], <[Extent]>::to_vec))
+        // The newest outline has no end, so only the watermark record shows that no later one is missing.
+        let last = registration.last_outline_seq();
+        let is_known =
+            position.seq <= last || watermark.is_some_and(|it| position.seq <= it.seq && it.outline_seq <= last);
+        Ok(registration
+            .extents_at(position.seq)
+            .filter(|_| is_known)
+            .map_or_else(|| vec![Extent::UNKNOWN], <[Extent]>::to_vec))
     }
 
     async fn registration(&self, writer: &Writer) -> Result<Registration, CatalogError> {

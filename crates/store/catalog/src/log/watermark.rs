@@ -30,6 +30,8 @@ pub struct WatermarkRecord {
     pub wal_position: u64,
     /// A copy of the store's default segment format.
     pub default_format: SegmentFormat,
+    /// The first object of the newest outline in the writer's registration, or 0 if that is unknown.
+    pub outline_seq: u64,
 }
 
 impl WatermarkRecord {
@@ -39,7 +41,12 @@ impl WatermarkRecord {
             out.extend_from_slice(&self.cluster.0.to_le_bytes());
             varint::put_u64(out, self.seq);
             varint::put_u64(out, self.wal_position);
-            put_default(out, self.default_format);
+            if self.outline_seq == 0 {
+                put_default(out, self.default_format);
+            } else {
+                out.push(self.default_format as u8);
+                varint::put_u64(out, self.outline_seq);
+            }
         });
         sealed.into()
     }
@@ -55,6 +62,7 @@ impl WatermarkRecord {
             seq: reader.u64().ok_or_else(|| ENVELOPE.malformed("seq"))?,
             wal_position: reader.u64().ok_or_else(|| ENVELOPE.malformed("WAL position"))?,
             default_format: take_default(&mut reader),
+            outline_seq: reader.u64().unwrap_or(0),
         })
     }
 }
@@ -133,13 +141,18 @@ mod tests {
     #[test]
     fn the_stored_sample_is_read_and_written() {
         let sample = b"SKALDHED\x01\x02\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x04\x09\x33\xea\x80\x89";
-        let record =
-            WatermarkRecord { cluster: ClusterId(0x0102), seq: 4, wal_position: 9, default_format: SegmentFormat::V1 };
+        let (cluster, default_format) = (ClusterId(0x0102), SegmentFormat::V1);
+        let record = WatermarkRecord { cluster, seq: 4, wal_position: 9, default_format, outline_seq: 0 };
         assert_eq!(WatermarkRecord::decode(sample), Ok(record));
         assert_eq!(record.encode(), sample[..]);
 
         let sample = b"SKALDHED\x01\x02\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x04\x09\x02\x5d\x6f\x55\x83";
         let record = WatermarkRecord { default_format: SegmentFormat::V2, ..record };
+        assert_eq!(WatermarkRecord::decode(sample), Ok(record));
+        assert_eq!(record.encode(), sample[..]);
+
+        let sample = b"SKALDHED\x01\x02\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x04\x09\x01\x03\xd2\x95\x7f\x75";
+        let record = WatermarkRecord { default_format, outline_seq: 3, ..record };
         assert_eq!(WatermarkRecord::decode(sample), Ok(record));
         assert_eq!(record.encode(), sample[..]);
     }

@@ -7,10 +7,12 @@
 //! - A check found the position unconsumed less than half the grace period ago, so it cannot have been collected.
 //! - The previous object still exists, so the bucket was not put back.
 //!
-//! Otherwise the writer checks again. `inventory` reads a log, and `correction` compares it with the volume.
+//! Otherwise the writer checks again. `inventory` reads a log, and `correction` compares it with the volume. `remedy`
+//! is for objects that the bucket has lost after their commit.
 
 mod correction;
 mod inventory;
+mod remedy;
 
 use std::time::Duration;
 
@@ -20,6 +22,7 @@ use skald_runtime::MonotonicClock;
 use skald_segment::Directory;
 
 pub use correction::{Bucket, Correction, Gap, LogEnd, Volume};
+pub use remedy::Remedy;
 
 use super::{FlushBody, FlushOutcome, outline::Registration, watermark::WatermarkRecord};
 use crate::{client::Catalog, error::CatalogError, keys, records::ClusterId};
@@ -210,10 +213,12 @@ impl LogWriter {
     /// Makes the watermark record of the agreed log reach both positions. Returns whether that took a write.
     async fn raise_watermark(&mut self, seq: u64, wal_position: u64) -> Result<bool, CatalogError> {
         let Some(agreement) = &mut self.agreement else { return Ok(false) };
-        let mut watermark =
-            WatermarkRecord { cluster: agreement.cluster, seq, wal_position, default_format: self.default_format };
+        let (cluster, default_format) = (agreement.cluster, self.default_format);
+        let outline_seq = self.registration.as_ref().map_or(0, Registration::last_outline_seq);
+        let mut watermark = WatermarkRecord { cluster, seq, wal_position, default_format, outline_seq };
         if let Some(stored) = agreement.watermark {
             watermark.seq = seq.max(stored.seq);
+            watermark.outline_seq = outline_seq.max(stored.outline_seq);
             watermark.wal_position = wal_position.max(stored.wal_position);
         }
         if agreement.watermark == Some(watermark) {

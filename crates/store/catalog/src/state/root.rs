@@ -152,6 +152,16 @@ impl Root {
         self.losses.iter().any(|loss| loss.state == LossState::GivenUp && loss.subject.includes(position))
     }
 
+    /// Whether `position` is at or behind the SEAL of its log, which is the last consumed position of an ended one.
+    pub fn has_cut_off(&self, position: &LogPosition) -> bool {
+        self.ended.contains(&position.writer) && position.seq >= self.consumed.get(&position.writer)
+    }
+
+    /// Whether readers no longer count on the flushed object at `position`, even if it comes back.
+    pub fn has_written_off(&self, position: &LogPosition) -> bool {
+        self.has_cut_off(position) || self.has_given_up(position)
+    }
+
     /// The record of `subject`, if the root has one.
     pub fn loss(&self, subject: &LossSubject) -> Option<&LossRecord> {
         self.losses.iter().find(|record| record.subject == *subject)

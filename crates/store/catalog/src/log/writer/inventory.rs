@@ -29,6 +29,8 @@ pub(super) struct StoredLog {
     objects: BTreeSet<u64>,
     pub(super) watermark: Option<WatermarkRecord>,
     pub(super) is_sealed: bool,
+    /// Position of the SEAL, if it is listed.
+    pub(super) seal: Option<u64>,
     /// Flush id of the object after `committed`, if there is a readable one.
     pub(super) next_flush_id: Option<u128>,
 }
@@ -72,7 +74,7 @@ impl StoredLog {
     async fn list(catalog: &Catalog, writer: &Writer, committed: u64) -> Result<Self, CatalogError> {
         let watermark = catalog.watermark_record(writer).await?;
         let mut objects = BTreeSet::new();
-        let mut is_sealed = false;
+        let mut seal = None;
         let mut next_flush_id = None;
         for meta in catalog.list_all(&format!("{}{writer}/", keys::LOGS_PREFIX)).await? {
             let Some((_, seq)) = keys::parse_log_key(&meta.key) else { continue };
@@ -80,7 +82,7 @@ impl StoredLog {
             if is_next || meta.size <= SEAL_BYTES_MAX {
                 match catalog.log_object(writer, seq).await {
                     Ok(Some(LogObject::Seal)) => {
-                        is_sealed = true;
+                        seal = Some(seq);
                         continue;
                     }
                     Ok(Some(LogObject::Flushed(directory))) if is_next => {
@@ -94,7 +96,8 @@ impl StoredLog {
             }
             objects.insert(seq);
         }
-        Ok(Self { writer: writer.clone(), committed, consumed: 0, objects, watermark, is_sealed, next_flush_id })
+        let is_sealed = seal.is_some();
+        Ok(Self { writer: writer.clone(), committed, consumed: 0, objects, watermark, is_sealed, seal, next_flush_id })
     }
 
     /// Position of the last flushed object that is known to have existed.
@@ -118,6 +121,11 @@ impl StoredLog {
     /// object more than its record. A record further behind is merely stale, because an older release wrote the log.
     pub(super) fn has_earlier_watermark(&self) -> bool {
         self.watermark.is_some_and(|watermark| watermark.seq < self.committed && watermark.seq + 1 >= self.last_kept())
+    }
+
+    /// Whether the object `seq` exists or is consumed.
+    pub(super) fn has(&self, seq: u64) -> bool {
+        seq <= self.consumed || self.objects.contains(&seq)
     }
 
     /// Whether each of the volume's commits exists or is consumed.

@@ -158,7 +158,13 @@ async fn missing_objects_are_a_gap_only_with_proof_of_a_restore() {
     ] {
         let bucket = Rig::with(log).await;
         if let Some(seq) = watermark {
-            let record = WatermarkRecord { cluster: CLUSTER, seq, wal_position: 0, default_format: SegmentFormat::V1 };
+            let record = WatermarkRecord {
+                cluster: CLUSTER,
+                seq,
+                wal_position: 0,
+                default_format: SegmentFormat::V1,
+                outline_seq: 0,
+            };
             bucket.store.put(&keys::watermark_key(&writer("a")), record.encode()).await.unwrap();
         }
         let correction = bucket.log_writer().with_directory_created_at(created_ms).check(&volume(5)).await.unwrap();
