@@ -5,7 +5,8 @@
 //! - The *encoder* (`encoder`) takes the oldest memtable without a flush file. It assigns a sequence number in the WAL
 //!   manifest (W1), encodes the rows and syncs the file.
 //! - The *uploader* (this module) takes the oldest memtable once it has a flush file. It creates the object (W2),
-//!   records the commit in the manifest, which removes the WAL files (W3), and drops the memtable (W4).
+//!   records the commit in the manifest, which removes the WAL files unless they are kept (W3), and drops the
+//!   memtable (W4).
 //!
 //! The uploader also checks the volume against the bucket: at the start, with each commit, and while it is idle.
 //! `reconcile` acts on the result.
@@ -29,6 +30,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     flush_file::{EncodeError, FlushFile},
+    flushed::{CheckError, Flushed},
     gateways::{self, Gateways},
     integrity::{Check, Integrity},
     metrics::Metrics,
@@ -49,6 +51,7 @@ pub(crate) struct Flusher {
     pub(crate) tables: Arc<Tables>,
     pub(crate) sections: Arc<Sections>,
     pub(crate) dir: Arc<WalDir>,
+    pub(crate) flushed: Arc<Flushed>,
     /// Disk for flush files.
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) flush_dir: PathBuf,
@@ -79,6 +82,8 @@ enum StepError {
     Indivisible,
     #[error(transparent)]
     Catalog(#[from] CatalogError),
+    #[error("cannot check a flushed object: {0}")]
+    Check(#[from] CheckError),
 }
 
 /// The change to the volume that follows an exchange with the bucket. Unlike the exchange, it is never cancelled.
@@ -143,6 +148,10 @@ impl Flusher {
             },
             None => log.probe(&volume).await?,
         };
+        if self.put_back(correction.as_ref()).await? {
+            // The next check compares the volume with the mended log.
+            return Ok(Step::Nothing);
+        }
         if let Some(correction) = correction {
             self.report_correction(&volume, &correction).await?;
             return Ok(Step::Apply(correction));
@@ -162,10 +171,11 @@ impl Flusher {
         }
     }
 
-    /// Records that the object of `file` is durable in the bucket, and drops its memtable.
+    /// Records that the object of `file` is in the bucket, and drops its memtable.
     async fn commit(self: &Arc<Self>, file: Arc<FlushFile>, stored: Option<Directory>) -> Result<(), StepError> {
-        let (dir, seq) = (self.dir.clone(), file.position.seq);
-        blocking(move || dir.record_committed(seq)).await.expect("the commit does not panic")?;
+        let (this, seq) = (self.clone(), file.position.seq);
+        let record = move || this.flushed.keep(seq).and_then(|()| this.dir.record_committed(seq));
+        blocking(record).await.expect("the commit does not panic")?;
         self.lifecycler.set_last_seq(seq);
         self.gossip.raise_watermark(&file.position.writer, seq);
         if let Some(directory) = stored {

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use skald_catalog::{Extent, LossRecord, LossState, LossSubject, WINDOW_NS};
 use skald_gossip::Lifecycler;
 use skald_model::{LogPosition, Timestamp, Writer};
-use skald_runtime::Clock;
+use skald_runtime::{Clock, MonotonicClock};
 use skald_wal::{Damage, Summary};
 use skald_wire::RpcError;
 use tokio::{sync::watch, time::timeout};
@@ -34,6 +34,8 @@ struct State {
     check: Check,
     /// Records that the bucket does not have yet, at most one per file.
     unreported: Vec<LossRecord>,
+    /// Whether kept files have rows that are neither in the bucket nor in a memtable.
+    lacks_rows: bool,
 }
 
 impl State {
@@ -46,6 +48,7 @@ impl State {
         match self.check {
             Check::Pending => Some("the ingester could not yet check its volume against the bucket".to_owned()),
             Check::Failed => Some("the ingester's volume belongs to another cluster".to_owned()),
+            _ if self.lacks_rows => Some("the ingester is restoring lines that the object store has lost".to_owned()),
             // Once the record is stored, the gateways fail only the queries that need the rows.
             Check::Trusted | Check::Passed => {
                 let open = self.unreported.iter().find(|loss| loss.state == LossState::Open)?;
@@ -62,6 +65,7 @@ pub(crate) struct Integrity {
     lifecycler: Arc<Lifecycler>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) clock: Clock,
+    pub(crate) monotonic: MonotonicClock,
 }
 
 impl Integrity {
@@ -71,9 +75,10 @@ impl Integrity {
         lifecycler: Arc<Lifecycler>,
         metrics: Arc<Metrics>,
         clock: Clock,
+        monotonic: MonotonicClock,
     ) -> Self {
-        let state = watch::Sender::new(State { check, unreported: Vec::new() });
-        Self { state, has_replicas, lifecycler, metrics, clock }
+        let state = watch::Sender::new(State { check, unreported: Vec::new(), lacks_rows: false });
+        Self { state, has_replicas, lifecycler, metrics, clock, monotonic }
     }
 
     pub(crate) fn check(&self) -> Check {
@@ -82,6 +87,10 @@ impl Integrity {
 
     pub(crate) fn set_check(&self, check: Check) {
         self.state.send_modify(|state| state.check = check);
+    }
+
+    pub(crate) fn set_lacks_rows(&self, lacks_rows: bool) {
+        self.state.send_if_modified(|state| std::mem::replace(&mut state.lacks_rows, lacks_rows) != lacks_rows);
     }
 
     /// Notes damage to the WAL of `writer`.

@@ -12,6 +12,7 @@
 //!   the WAL.
 //! - `shared`: the state that these modules share. It depends on none of them.
 //! - `replication`: the frames of other owners, from their arrival until a fold or a takeover.
+//! - `flushed`: the ingester's own objects, from their commit until a later check finds them in the bucket.
 //! - `integrity`: the volume's check and losses. `volume`: writer ids, and the volume as the catalog sees it.
 //! - `sections`: rows that are encoded for queriers before their flush. `encoding`: rows in the object format.
 //! - `tables`: the memtables and the commit vector. `flush_file`: an encoded memtable. `wal_handle`: the open WAL.
@@ -24,6 +25,7 @@
 //! - Each acknowledged row is in a read's answer, under its commit vector, or with an owner that the answer names.
 //! - A memtable is dropped in the same step that raises the commit vector.
 //! - WAL files are removed only once readers are certain to see their object, and their damage is on record.
+//! - Unless the disk runs short, they outlast the time in which a store may forget that object.
 //!
 //! Other crates define the WAL format (`wal`), the object format (`segment`) and placement (`ring`).
 mod arrivals;
@@ -31,6 +33,7 @@ mod dedup;
 mod encoding;
 mod flush;
 mod flush_file;
+mod flushed;
 mod gateways;
 mod http;
 mod integrity;

@@ -46,6 +46,7 @@ pub(crate) struct Metrics {
     pub(crate) memory_section_input: Counter,
     pub(crate) tail_dropped: Counter,
     pub(crate) new_logs: Counter,
+    pub(crate) flushed_again: Counter,
     pub(crate) corruptions: Counter,
     pub(crate) replay_active: Gauge,
     pub(crate) kept_bytes: Gauge,
@@ -82,6 +83,7 @@ impl Metrics {
             tail_dropped: registry.metric("skald_ingester_tail_dropped_rows", "Rows that tails must catch up on"),
             replayed_records: registry.metric("skald_ingester_wal_replayed_records", "WAL records replayed at startup"),
             new_logs: registry.metric("skald_ingester_new_logs", "Logs begun because the last could not go on"),
+            flushed_again: registry.metric("skald_ingester_objects_flushed_again", "Objects that the store had lost"),
             corruptions: registry.metric("loki_ingester_wal_corruptions", "Corrupt records in the write-ahead log"),
             streams: registry.add("loki_ingester_memory_streams", "Active streams", tenants.family()),
             streams_created: registry.add(
@@ -94,7 +96,8 @@ impl Metrics {
                 "Streams that stopped being active",
                 tenants.family(),
             ),
-            kept_bytes: registry.metric("skald_ingester_wal_kept_bytes", "Size of the files with standby frames"),
+            kept_bytes: registry
+                .metric("skald_ingester_wal_kept_bytes", "Size of the files that are kept after their flush"),
             replay_active: registry.metric("loki_ingester_wal_replay_active", "1 during replay"),
             replay_millis: registry.metric("skald_ingester_wal_replay_milliseconds", "Duration of the last WAL replay"),
             disk_usage_percent: registry.metric("loki_ingester_wal_disk_usage_percent", "Usage of the WAL's disk"),

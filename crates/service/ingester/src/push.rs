@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use skald_model::{BatchId, TenantId};
+use skald_model::{BatchId, StreamBatch, TenantId};
 use skald_replica::Frame;
 use skald_runtime::blocking;
 use skald_wire::{RpcError, pb};
@@ -66,6 +66,16 @@ impl WritePath for Arc<Shared> {
         store_frames(self, PushBuilder::new(self.clone(), tenant, id, Sender::Itself), frames).await?;
         self.metrics.frames_taken_over.inc_by(count);
         Ok(())
+    }
+
+    async fn store_again(&self, tenant: TenantId, batches: Vec<StreamBatch>) -> Result<(), RpcError> {
+        self.tenant_list.add(&tenant, self.clock.now_ms()).await;
+        let batches: Vec<Bytes> = batches.iter().map(|batch| batch.bytes().clone()).collect();
+        let bytes = batches.iter().map(Bytes::len).sum();
+        let _reservation = self.reserve_push_memory(bytes).await?;
+        let id = BatchId { distributor: String::new(), number: 0 };
+        let builder = PushBuilder::new(self.clone(), tenant, id, Sender::Itself);
+        store(self, decode(bytes, move || builder.with_batches(batches)).await?).await.map(drop)
     }
 }
 

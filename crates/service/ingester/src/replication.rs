@@ -1,7 +1,7 @@
 //! Replication: this ingester as the owner of some frames, and as a standby for those of other owners.
 //!
-//! A standby frame is *uncovered* until its owner has committed it, and then *kept* until a fold has read that object.
-//! If the owner or the object is lost, the frame is taken over: it enters this ingester's own memtable.
+//! A standby frame is *uncovered* until its owner has committed it, and then *kept* until a fold has read that object,
+//! and for as long as the store may forget it. If the owner or the object is lost, the frame is taken over: it enters this ingester's own memtable.
 //!
 //! - `standby`: the uncovered frames. `confirm`: asks their owners, and answers other standbys.
 //! - `kept`: the covered frames. `keeper`: releases their files after a fold, or heals lost objects from them.
@@ -36,7 +36,7 @@ use std::sync::{
 };
 
 use async_trait::async_trait;
-use skald_model::{CommitVector, TenantId};
+use skald_model::{CommitVector, StreamBatch, TenantId};
 use skald_replica::{Frame, FrameId};
 use skald_ring::RingConfig;
 use skald_wal::{Location, WalDir};
@@ -58,6 +58,9 @@ pub(crate) trait WritePath: Send + Sync {
     /// Stores `frames`, which the WAL has as standby frames, as this ingester's own. That is the way to free their
     /// space, so it also works on a full disk and during shutdown.
     async fn store_as_own(&self, tenant: TenantId, frames: Vec<Frame>) -> Result<(), RpcError>;
+
+    /// Likewise for `batches` whose object is lost.
+    async fn store_again(&self, tenant: TenantId, batches: Vec<StreamBatch>) -> Result<(), RpcError>;
 }
 
 /// The state of replication, and the only way to it for the rest of the ingester.
@@ -87,7 +90,7 @@ impl Replication {
     ) -> Self {
         Self {
             standby: Standby::new(instance_id, settings.memtable_age, &tables.memory),
-            kept: Kept::new(dir.clone()),
+            kept: Kept::new(dir.clone(), settings.keep_period(), integrity.monotonic.clone()),
             must_freeze: AtomicBool::new(false),
             flush_up_to_ms: AtomicU64::new(0),
             ring,
@@ -157,7 +160,7 @@ impl Replication {
         !self.standby.is_empty()
     }
 
-    /// Whether an unfolded object relies on this volume for a copy.
+    /// Whether an object relies on this volume for a copy.
     pub(crate) fn has_kept(&self) -> bool {
         !self.kept.is_empty()
     }

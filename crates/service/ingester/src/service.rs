@@ -32,11 +32,12 @@ pub use inspect::ForeignVolume;
 pub(crate) use shutdown::{FinalFlush, StopOptions};
 pub use start::{IngesterError, IngesterParts};
 
-use crate::{gateways::Gateways, settings::DiskUsage, shared::Shared};
+use crate::{flushed::Flushed, gateways::Gateways, settings::DiskUsage, shared::Shared};
 
 /// A running ingester.
 pub struct Ingester {
     shared: Arc<Shared>,
+    flushed: Arc<Flushed>,
     workers: Workers,
     lifecycler: Arc<Lifecycler>,
     gateways: Gateways,

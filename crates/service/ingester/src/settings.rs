@@ -24,8 +24,14 @@ const FROZEN_BYTES_MAX: u64 = 256 << 20;
 /// must fit into the space at which pushes are refused.
 const MEMTABLE_DISK_DIVISOR: u64 = 32;
 
+/// Kept files beyond which the oldest go, about 8 GiB. A start reads them all.
+const KEPT_FILES_MAX: usize = 512;
+
 /// Smallest memtable on a small disk.
 const MEMTABLE_BYTES_MIN: u64 = 256 << 10;
+
+/// A store that acknowledges a write before it syncs has done so by then. Linux writes dirty pages after 30 seconds.
+const UNSYNCED_FOR: Duration = Duration::from_secs(5 * 60);
 
 /// Source of random numbers for writer ids, flush ids and the salts of WAL files.
 pub type Entropy = Arc<dyn Fn() -> u64 + Send + Sync>;
@@ -107,6 +113,8 @@ pub struct Settings {
     pub shutdown_wait: Duration,
     /// Time without a flush after which the ingester makes sure that the bucket still has its log.
     pub probe_interval: Duration,
+    /// Time within which an object store may forget a write that it has acknowledged.
+    pub unsynced_for: Duration,
     /// `memberlist.cluster_label`.
     pub cluster_label: String,
     /// The kind of bucket.
@@ -137,6 +145,7 @@ impl Settings {
             unregister_on_shutdown: config.lifecycler.unregister_on_shutdown,
             shutdown_wait: Duration::from_secs(20),
             probe_interval: Duration::from_secs(15),
+            unsynced_for: UNSYNCED_FOR,
             cluster_label: String::new(),
             bucket: BucketKind::Remote,
             origin: Origin::default(),
@@ -152,6 +161,17 @@ impl Settings {
             self.frozen_bytes_max = self.frozen_bytes_max.min(share.saturating_mul(2));
         }
         self
+    }
+
+    /// Shortest time for which WAL files stay after the commit of their rows. A directory syncs, and files beside it would
+    /// take the room of stored lines.
+    pub(crate) fn keep_period(&self) -> Duration {
+        if self.bucket == BucketKind::Remote { self.unsynced_for } else { Duration::ZERO }
+    }
+
+    /// Whether kept files of this number and total size must make room: they may take half of what pushes could use.
+    pub(crate) fn keeps_too_much(&self, files: usize, bytes: u64, space: Option<DiskSpace>) -> bool {
+        files > KEPT_FILES_MAX || space.is_some_and(|space| self.is_full(space.after_writing(bytes)))
     }
 
     /// Returns true if pushes must be rejected to keep the remaining space for flushes.

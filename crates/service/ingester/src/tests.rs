@@ -6,6 +6,7 @@ mod demoted;
 mod disk_full;
 mod encoding;
 mod flush;
+mod forgetting;
 mod kept;
 mod limits;
 mod operate;
@@ -91,6 +92,10 @@ struct World {
     origin: Origin,
     replication_factor: usize,
     probe_interval: Duration,
+    unsynced_for: Duration,
+    /// Added to the monotonic clock.
+    skipped: Arc<Mutex<Duration>>,
+    bucket: BucketKind,
     heartbeat_period: Duration,
     /// Whether other processes keep the ring's state during a restart.
     keeps_ring: bool,
@@ -128,6 +133,9 @@ impl World {
             origin: Origin::default(),
             replication_factor: 1,
             probe_interval: Duration::from_secs(3600),
+            unsynced_for: Duration::ZERO,
+            skipped: Arc::default(),
+            bucket: BucketKind::Remote,
             heartbeat_period: Duration::from_secs(5),
             keeps_ring: false,
             peers: None,
@@ -162,8 +170,9 @@ impl World {
             unregister_on_shutdown: self.unregister,
             shutdown_wait: self.shutdown_wait,
             probe_interval: self.probe_interval,
+            unsynced_for: self.unsynced_for,
             cluster_label: self.label.to_owned(),
-            bucket: BucketKind::Remote,
+            bucket: self.bucket,
             origin: self.origin.clone(),
         };
         let (now, space, state) =
@@ -178,6 +187,7 @@ impl World {
             gossip.merge(&before.snapshot());
         }
         let gateways = self.gateways.clone();
+        let (system, skipped) = (MonotonicClock::system(), self.skipped.clone());
         let mut registry = Registry::default();
         let started = Ingester::start_pending(IngesterParts {
             settings,
@@ -198,7 +208,7 @@ impl World {
             ingesters: Arc::new(move |instance| peers.as_ref().unwrap().client(&instance.id)),
             workers: Workers::new(2),
             clock: Clock::new(move || now.load(Relaxed)),
-            monotonic: MonotonicClock::system(),
+            monotonic: MonotonicClock::new(move || system.now() + *skipped.lock()),
             entropy: Arc::new(move || state.fetch_add(1, Relaxed).wrapping_mul(0x9E37_79B9_7F4A_7C15)),
             disk_usage: Arc::new(move || Some(*space.lock())),
             terminate: self.terminate.clone(),

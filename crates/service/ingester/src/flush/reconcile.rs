@@ -1,4 +1,5 @@
-//! Brings the volume into agreement with the bucket: reports losses, and begins a new log if the old one cannot go on.
+//! Brings the volume into agreement with the bucket: puts lost objects back, reports the other losses, and begins a new
+//! log if the old one cannot go on.
 
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use skald_runtime::blocking;
 use skald_wal::{Cluster, WalError};
 
 use super::{Flusher, StepError};
-use crate::{gateways, settings::random128, volume};
+use crate::{gateways, integrity::Check, settings::random128, volume};
 
 impl Flusher {
     /// The current state of the WAL directory.
@@ -16,6 +17,16 @@ impl Flusher {
         let dir = self.dir.clone();
         // The directory stays locked while the encoder syncs the manifest.
         blocking(move || volume::describe(dir.manifest(), dir.cluster())).await.expect("cloning does not panic")
+    }
+
+    /// Puts back the objects that the store has forgotten, at the start and before `correction` ends a log for them.
+    /// Returns whether there were any.
+    pub(super) async fn put_back(&self, correction: Option<&Correction>) -> Result<bool, StepError> {
+        if correction.is_none() && self.integrity.check() == Check::Passed {
+            return Ok(false);
+        }
+        let is_unconfirmed = correction.is_some_and(|correction| correction.end == Some(LogEnd::Consumed));
+        Ok(self.flushed.put_back_missing().await? || is_unconfirmed && self.flushed.put_back_uncommitted().await?)
     }
 
     /// Stores the records of the losses that the volume has had.
@@ -37,7 +48,7 @@ impl Flusher {
             let (id, now) = (CommitId(random128(&self.entropy)), Timestamp(self.clock.now_ns()));
             self.catalog.heal_missing_log(&volume.writer, id, now).await?;
         }
-        for Gap { writer, seqs } in correction.gaps.iter().cloned() {
+        for Gap { writer, seqs } in correction.gaps.iter().filter(|gap| !self.flushed.makes_up_for(gap)).cloned() {
             let subject = LossSubject::Gap { writer, seqs };
             let cause = "the bucket was put back to a state before these flushes";
             tracing::error!(%subject, "a gap in the log: {cause}");

@@ -1,5 +1,6 @@
 //! The keeper: releases kept files once a fold has verified the objects that cover them. It takes their frames over
-//! instead if such an object is lost, the disk runs short, or the ingester leaves.
+//! instead if such an object is lost, the disk runs short, or the ingester leaves. It does the same for the files of
+//! the ingester's own objects, whose state is in [`crate::flushed`], except that these give way without a flush.
 //!
 //! Frames stay covered until their takeover is flushed. So a crash at worst repeats the takeover.
 
@@ -8,7 +9,7 @@ mod roots;
 use std::{sync::Arc, time::Duration};
 
 use skald_catalog::CatalogError;
-use skald_model::TenantId;
+use skald_model::{LogPosition, TenantId};
 use skald_replica::Frame;
 use skald_runtime::{Backoff, blocking};
 use skald_wal::{KeptFile, WalError};
@@ -21,13 +22,12 @@ use super::{
     takeover::PUSH_BYTES,
 };
 use crate::{
+    flushed::{CheckError, Flushed},
     integrity::Check,
     settings::{DiskUsage, Settings, TICKS_AT_REST},
 };
 pub(crate) use roots::Roots;
 
-/// Kept files beyond which the oldest are taken over, about 8 GiB. A start reads them all.
-const KEPT_FILES_MAX: usize = 512;
 /// Files that are taken over for one flush. A failure repeats no more than these.
 const FILES_PER_FLUSH: usize = 4;
 /// Longest delay after a failure.
@@ -36,6 +36,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(10);
 /// State of the keeper's loop.
 pub(crate) struct Keeper {
     pub(crate) replication: Arc<Replication>,
+    pub(crate) flushed: Arc<Flushed>,
     pub(crate) write_path: Arc<dyn WritePath>,
     pub(crate) settings: Settings,
     pub(crate) roots: Roots,
@@ -51,6 +52,8 @@ enum RoundError {
     Catalog(#[from] CatalogError),
     #[error(transparent)]
     Takeover(#[from] RpcError),
+    #[error(transparent)]
+    Check(#[from] CheckError),
 }
 
 impl Keeper {
@@ -59,8 +62,9 @@ impl Keeper {
         let tick = self.settings.tick;
         let mut backoff = Backoff::new(tick, BACKOFF_MAX.max(tick));
         while !stop.is_cancelled() {
+            self.flushed.remove_released().await;
             let files = settle_files(&self.replication).await;
-            let is_at_rest = files.as_ref().is_ok_and(Vec::is_empty);
+            let is_at_rest = files.as_ref().is_ok_and(Vec::is_empty) && self.flushed.is_empty();
             let round = match files {
                 Ok(files) => stop.run_until_cancelled(self.take_over_due(&files)).await.unwrap_or(Ok(())),
                 Err(error) => Err(error.into()),
@@ -71,7 +75,7 @@ impl Keeper {
                     if is_at_rest { tick * TICKS_AT_REST } else { tick }
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "cannot release or take over kept frames yet");
+                    tracing::warn!(%error, "cannot release or take over kept files yet");
                     backoff.next_delay()
                 }
             };
@@ -83,11 +87,37 @@ impl Keeper {
         if self.replication.integrity.check() != Check::Passed {
             return Ok(());
         }
-        self.roots.follow(&self.replication).await?;
+        // Reads wait for this, and it needs no bucket.
+        self.take_over_own().await?;
+        let read = self.roots.follow(&self.replication, !self.flushed.is_empty()).await?;
+        // An object that cannot be checked must not hold up the frames.
+        let checked = match read {
+            Some((root, read_at)) => self.flushed.follow(&root, read_at).await.inspect_err(|_| self.roots.repeat()),
+            None => Ok(()),
+        };
+        self.take_over_own().await?;
         let (replication, write_path) = (&self.replication, &*self.write_path);
         take_over(replication, write_path, replication.kept.lost(), "the object that covers them is lost").await?;
         let excess = self.excess(files).await;
-        Ok(take_over(replication, write_path, excess, "no fold has come, and they take too much of the disk").await?)
+        take_over(replication, write_path, excess, "no fold has come, and they take too much of the disk").await?;
+        Ok(checked?)
+    }
+
+    /// Stores the rows of the ingester's own objects that cannot be put back, as if they were pushed again.
+    async fn take_over_own(&self) -> Result<(), RoundError> {
+        for object in self.flushed.lost() {
+            let LogPosition { writer, seq } = &object.position;
+            tracing::warn!(%writer, seq, "readers cannot find a flushed object; its lines are flushed again");
+            for (tenant, batches) in self.flushed.read_lost(&object).await?.pushes {
+                self.write_path.store_again(tenant, batches).await?;
+            }
+            // Also syncs the records.
+            self.replication.wal.get()?.rotate().await.map_err(|error| RpcError::Unavailable(error.to_string()))?;
+            // A damaged file is the evidence of its loss until the bucket has the record.
+            self.replication.integrity.settled().await;
+            self.flushed.replaced(&object);
+        }
+        Ok(())
     }
 
     /// The oldest files that wait only for a fold, if those are too many or too large.
@@ -102,8 +132,7 @@ impl Keeper {
         let space = blocking(move || usage()).await.expect("the disk check does not panic");
         // A takeover writes the frames once more, and pushes must go on meanwhile.
         let bytes: u64 = waiting.iter().map(|file| file.bytes).sum();
-        let is_short = space.is_some_and(|space| self.settings.is_full(space.after_writing(bytes)));
-        if !is_short && waiting.len() <= KEPT_FILES_MAX {
+        if !self.settings.keeps_too_much(waiting.len(), bytes, space) || kept.drop_folded() {
             return Vec::new();
         }
         let selections =
@@ -113,9 +142,19 @@ impl Keeper {
 }
 
 impl Replication {
-    /// Flushes all covered frames, so that their objects have copies without this volume.
+    /// Flushes all unfolded frames, so that their objects have copies without this volume.
     pub(crate) async fn take_over_kept(self: &Arc<Self>, write_path: &dyn WritePath) -> Result<(), RpcError> {
+        self.kept.drop_folded();
         take_over(self, write_path, self.kept.all(), "the ingester leaves the ring").await
+    }
+
+    /// Releases the files whose frames are folded, however recently. Returns whether there were such frames.
+    pub(crate) async fn give_way(self: &Arc<Self>) -> bool {
+        let has_dropped = self.kept.drop_folded();
+        if has_dropped {
+            self.settle().await;
+        }
+        has_dropped
     }
 
     /// Stores the coverage and releases the files that nothing needs, ahead of the loop.
@@ -136,7 +175,6 @@ async fn settle_files(replication: &Arc<Replication>) -> Result<Vec<KeptFile>, W
         replication.wal.freeze().await;
         files = settle_closed_files(replication).await?;
     }
-    replication.integrity.metrics.kept_bytes.set(files.iter().map(|file| file.bytes as i64).sum());
     Ok(files)
 }
 
@@ -155,7 +193,13 @@ async fn settle_closed_files(replication: &Arc<Replication>) -> Result<Vec<KeptF
     // A damaged file is the evidence of its loss until the bucket has the record.
     let may_release = replication.integrity.is_settled();
     let replication = replication.clone();
-    blocking(move || replication.kept.settle(&due, may_release)).await.expect("settling does not panic")
+    blocking(move || {
+        let files = replication.kept.settle(&due, may_release);
+        replication.integrity.metrics.kept_bytes.set(replication.dir.kept_size().1 as i64);
+        files
+    })
+    .await
+    .expect("settling does not panic")
 }
 
 /// Takes the selected frames over and waits until they are in the bucket.

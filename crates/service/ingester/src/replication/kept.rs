@@ -1,16 +1,17 @@
 //! Covered frames: standby frames whose rows their owner has committed.
 //!
 //! Queries find these rows in the bucket. But the owner's object is the only copy there, so the frames stay in their
-//! WAL files until a fold has read it undamaged. This module has their state, and `keeper` acts on it.
+//! WAL files until a fold has read it undamaged, and the store has had time to sync. This module has their state, and `keeper` acts on it.
 
 mod covers;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use skald_catalog::Root;
 use skald_model::{CommitVector, LogPosition, TenantId, Timestamp, Writer};
 use skald_replica::{Frame, FrameId};
+use skald_runtime::MonotonicClock;
 use skald_wal::{Damage, KeptFile, WalDir, WalError};
 use skald_wire::RpcError;
 
@@ -20,6 +21,9 @@ use covers::{Covers, is_lost};
 /// The covered frames of an ingester.
 pub(crate) struct Kept {
     dir: Arc<WalDir>,
+    /// [`crate::Settings::keep_period`].
+    period: Duration,
+    clock: MonotonicClock,
     state: Mutex<State>,
     /// Held while the coverage is stored, so that an older one cannot replace a newer one.
     storing: Mutex<()>,
@@ -31,9 +35,17 @@ struct State {
     root: Option<Arc<Root>>,
     /// Time at which it was still the newest, in ms since the epoch.
     root_ms: u64,
+    /// The same time by the monotonic clock.
+    root_at: Duration,
 }
 
 impl State {
+    /// Drops the folded covers that were at least `period` old when the root was read. Returns whether there were any.
+    fn follow(&mut self, period: Duration) -> bool {
+        let Self { covers, root, root_at, .. } = self;
+        root.as_ref().is_some_and(|root| covers.follow(root, |since| root_at.saturating_sub(since) >= period))
+    }
+
     fn is_lost(&self, object: &LogPosition) -> bool {
         self.root.as_ref().is_some_and(|root| is_lost(root, object))
     }
@@ -46,14 +58,15 @@ pub(crate) struct Frames {
 }
 
 impl Kept {
-    pub(crate) fn new(dir: Arc<WalDir>) -> Self {
-        let state = State { covers: Covers::from_stored(dir.coverage()), root: None, root_ms: 0 };
-        Self { dir, state: Mutex::new(state), storing: Mutex::new(()) }
+    pub(crate) fn new(dir: Arc<WalDir>, period: Duration, clock: MonotonicClock) -> Self {
+        let covers = Covers::from_stored(dir.coverage(), clock.now());
+        let state = State { covers, root: None, root_ms: 0, root_at: Duration::ZERO };
+        Self { dir, period, clock, state: Mutex::new(state), storing: Mutex::new(()) }
     }
 
     /// Notes that `objects` have the rows of `frames`, which are in `file`.
     pub(crate) fn cover(&self, file: u64, frames: &[FrameId], objects: &[LogPosition]) {
-        self.state.lock().covers.add(file, frames, objects);
+        self.state.lock().covers.add(file, frames, objects, self.clock.now());
     }
 
     /// The positions that a reader must cover to see the rows of all covered frames. Read it before the memtables:
@@ -72,7 +85,7 @@ impl Kept {
         self.state.lock().covers.knows(file)
     }
 
-    /// Whether no unfolded object relies on this volume for a copy.
+    /// Whether no object relies on this volume for a copy.
     pub(crate) fn is_empty(&self) -> bool {
         self.state.lock().covers.objects().next().is_none()
     }
@@ -85,12 +98,17 @@ impl Kept {
         limits.min().unwrap_or(u64::MAX)
     }
 
-    /// Notes that `root` was the newest at `root_ms`.
-    pub(crate) fn set_root(&self, root: Arc<Root>, root_ms: u64) {
+    /// Notes that `root` was the newest at `root_ms`, which is `root_at` by the monotonic clock.
+    pub(crate) fn set_root(&self, root: Arc<Root>, root_ms: u64, root_at: Duration) {
         let mut state = self.state.lock();
-        state.covers.follow(&root);
-        state.root = Some(root);
-        state.root_ms = root_ms;
+        (state.root, state.root_ms, state.root_at) = (Some(root), root_ms, root_at);
+        state.follow(self.period);
+    }
+
+    /// Forgets the frames that are folded, and stay only because the store may not have synced. Returns whether there
+    /// were any.
+    pub(crate) fn drop_folded(&self) -> bool {
+        self.state.lock().follow(Duration::ZERO)
     }
 
     /// All covered frames, oldest file first.
@@ -115,10 +133,8 @@ impl Kept {
         let _storing = self.storing.lock();
         let mut files = self.dir.kept_files();
         let mut state = self.state.lock();
-        if let Some(root) = state.root.clone() {
-            // A fold may be quicker than the news of a commit.
-            state.covers.follow(&root);
-        }
+        // A fold may be quicker than the news of a commit.
+        state.follow(self.period);
         let mut released = Vec::new();
         for &KeptFile { number, is_in_memtable, .. } in &files {
             if due.contains(&number) {

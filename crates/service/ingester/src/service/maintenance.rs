@@ -10,7 +10,7 @@ use skald_runtime::blocking;
 use skald_wal::SyncMode;
 
 use super::Ingester;
-use crate::settings::TICKS_AT_REST;
+use crate::settings::{DiskSpace, TICKS_AT_REST};
 
 /// Ticks between sweeps for idle streams and closed live tails. A sweep visits all of them.
 const TICKS_PER_SWEEP: u32 = 30;
@@ -109,9 +109,22 @@ impl Ingester {
         *self.shared.ring_view.lock() = Arc::new(ring);
     }
 
+    /// Measures the disk, after removing the files that are kept only for a store that may not have synced, as far as
+    /// pushes may soon need their room.
+    async fn make_room(&self) -> Option<DiskSpace> {
+        loop {
+            let (usage, dir) = (self.disk_usage.clone(), self.shared.dir.clone());
+            let measured = blocking(move || (usage(), dir.kept_size()));
+            let (space, (files, bytes)) = measured.await.expect("the disk check does not panic");
+            let is_short = self.shared.settings.keeps_too_much(files, bytes, space);
+            if !is_short || !(self.shared.replication.give_way().await || self.flushed.give_way().await) {
+                return space;
+            }
+        }
+    }
+
     async fn refresh_disk(&self) {
-        let usage = self.disk_usage.clone();
-        let Some(space) = blocking(move || usage()).await.expect("the disk check does not panic") else { return };
+        let Some(space) = self.make_room().await else { return };
         self.shared.metrics.disk_usage_percent.set((space.used * 100.0) as i64);
         self.shared.disk_tight.store(space.free_bytes < self.shared.settings.disk_free_bytes, Relaxed);
         let full = self.shared.settings.is_full(space);

@@ -30,6 +30,7 @@ use super::{
 };
 use crate::{
     flush::Flusher,
+    flushed::{Flushed, FlushedParts},
     gateways::Gateways,
     integrity::{Check, Integrity},
     metrics::Metrics,
@@ -130,8 +131,9 @@ impl Ingester {
         let config = LifecyclerConfig { writer, starts_empty: is_empty(&recovered), ..parts.lifecycler };
         let lifecycler = Arc::new(Lifecycler::start(parts.gossip.clone(), config).await?);
         let has_replicas = parts.ring.replication_factor > 1;
+        let (check, clock) = (accepted.check(), parts.clock.clone());
         let integrity =
-            Integrity::new(accepted.check(), has_replicas, lifecycler.clone(), metrics.clone(), parts.clock.clone());
+            Integrity::new(check, has_replicas, lifecycler.clone(), metrics.clone(), clock, parts.monotonic);
         let shared = Arc::new(Shared::new(
             parts.settings,
             recovered.dir.clone(),
@@ -150,7 +152,18 @@ impl Ingester {
             metrics: metrics.clone(),
             entropy: parts.entropy.clone(),
         });
+        let flushed = Arc::new(Flushed::new(FlushedParts {
+            period: shared.settings.keep_period(),
+            object_bytes_max: shared.settings.object_bytes_max,
+            dir: shared.dir.clone(),
+            catalog: catalog.clone(),
+            gateways: parts.gateways.clone(),
+            integrity: shared.integrity.clone(),
+            memory: shared.tables.memory.clone(),
+            entropy: parts.entropy.clone(),
+        }));
         let flusher = Arc::new(Flusher {
+            flushed: flushed.clone(),
             sections: shared.sections.clone(),
             tables: shared.tables.clone(),
             dir: shared.dir.clone(),
@@ -179,6 +192,7 @@ impl Ingester {
         ];
         let ingester = Arc::new(Self {
             shared: shared.clone(),
+            flushed: flushed.clone(),
             workers: parts.workers,
             lifecycler,
             gateways: parts.gateways,
@@ -215,6 +229,7 @@ impl Ingester {
         ingester.spawn("confirmer", confirmer, |confirmer, stop| Box::pin(confirmer.run(stop)));
         let keeper = Keeper {
             replication,
+            flushed,
             write_path,
             settings: shared.settings.clone(),
             roots,

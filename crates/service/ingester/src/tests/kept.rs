@@ -87,7 +87,7 @@ impl Covered {
     }
 }
 
-async fn until(done: impl Fn() -> bool) {
+pub(super) async fn until(done: impl Fn() -> bool) {
     let mut ticks = tokio::time::interval(Duration::from_millis(2));
     let began = ticks.tick().await;
     while !done() {

@@ -1,13 +1,16 @@
 //! Which objects cover the standby frames of each file, and what a root means for them. No I/O.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use skald_catalog::{LossState, Root};
 use skald_model::{CommitVector, LogPosition};
 use skald_replica::FrameId;
 use skald_wal::{Coverage, KeptFile, SettledFile};
 
-/// The covered frames whose objects no fold has verified yet.
+/// The covered frames whose objects may still be lost.
 #[derive(Default)]
 pub(super) struct Covers {
     files: BTreeMap<u64, File>,
@@ -28,6 +31,8 @@ struct File {
 struct Cover {
     id: u64,
     objects: Vec<LogPosition>,
+    /// Monotonic time at which this process learnt of the objects.
+    since: Duration,
     /// Empty once the file is settled.
     frames: Vec<FrameId>,
 }
@@ -47,10 +52,10 @@ impl Selection {
 }
 
 impl Covers {
-    pub(super) fn from_stored(stored: Coverage) -> Self {
+    pub(super) fn from_stored(stored: Coverage, now: Duration) -> Self {
         let mut covers = Self { need: stored.folded.clone(), folded: stored.folded, ..Self::default() };
         for SettledFile { number, objects, .. } in stored.settled {
-            covers.add(number, &[], &objects);
+            covers.add(number, &[], &objects, now);
             covers.settle(number);
         }
         covers
@@ -66,10 +71,10 @@ impl Covers {
         Coverage { folded: self.folded.clone(), settled: settled.collect() }
     }
 
-    pub(super) fn add(&mut self, file: u64, frames: &[FrameId], objects: &[LogPosition]) {
+    pub(super) fn add(&mut self, file: u64, frames: &[FrameId], objects: &[LogPosition], since: Duration) {
         let file = self.files.entry(file).or_default();
         if !objects.is_empty() {
-            file.covers.push(Cover { id: self.next_id, objects: objects.to_vec(), frames: frames.to_vec() });
+            file.covers.push(Cover { id: self.next_id, objects: objects.to_vec(), since, frames: frames.to_vec() });
             self.next_id += 1;
             raise(&mut self.need, objects);
         }
@@ -137,11 +142,14 @@ impl Covers {
         self.files.remove(&file);
     }
 
-    /// Drops the covers that `root` has folded, and the positions that readers need not or cannot cover.
-    pub(super) fn follow(&mut self, root: &Root) {
+    /// Drops the covers that `root` has folded and whose time `is_old`, and the positions that readers need not or cannot
+    /// cover. Returns whether it has dropped a cover.
+    pub(super) fn follow(&mut self, root: &Root, is_old: impl Fn(Duration) -> bool) -> bool {
+        let is_done = |cover: &mut Cover| is_old(cover.since) && cover.objects.iter().all(|it| is_folded(root, it));
+        let mut has_dropped = false;
         for file in self.files.values_mut() {
-            for cover in file.covers.extract_if(.., |cover| cover.objects.iter().all(|object| is_folded(root, object)))
-            {
+            for cover in file.covers.extract_if(.., &is_done) {
+                has_dropped = true;
                 raise(&mut self.folded, &cover.objects);
             }
         }
@@ -151,6 +159,7 @@ impl Covers {
             self.folded = consumed.filter(|(writer, seq)| *seq > root.collected.get(writer)).collect();
         }
         self.update_need();
+        has_dropped
     }
 
     fn update_need(&mut self) {
@@ -163,9 +172,8 @@ impl Covers {
 /// Whether the bucket may lack rows of `object`. Even a healed loss counts: it was judged without this ingester if that
 /// was forgotten, and a needless copy does no harm.
 pub(super) fn is_lost(root: &Root, object: &LogPosition) -> bool {
-    // The last consumed position of an ended log is its SEAL.
-    let is_cut_off = root.ended.contains(&object.writer) && object.seq >= root.consumed.get(&object.writer);
-    is_cut_off || root.losses.iter().any(|loss| loss.state != LossState::Expired && loss.subject.includes(object))
+    root.has_cut_off(object)
+        || root.losses.iter().any(|loss| loss.state != LossState::Expired && loss.subject.includes(object))
 }
 
 /// A fold that steps over damage records the loss in the same root.
