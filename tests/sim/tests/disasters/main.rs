@@ -13,6 +13,7 @@
 //!   `alerting`: the rulers' connections, and their Alertmanager.
 //! - `throttling`: a bucket with a rate limit, and a greedy tenant. `brownout`: one that is slow or fails at random.
 //! - `large_ring`: nine to twelve ingesters in unequal zones, which join, fail in pairs and leave.
+//! - `forgetting`: a bucket that loses its last writes in a power cut.
 //! - `omissions`: the situations in which an answer may lack lines, and must warn.
 //! - `refreshes`: pushes, flushes and removals during the lookups of the results cache.
 //! - `client`: pushes, deletes and queries. `question` checks each answer against the `reference`, a list of `line`s.
@@ -29,6 +30,7 @@ mod coverage;
 mod disaster;
 mod environment;
 mod fault;
+mod forgetting;
 mod history;
 mod http;
 mod large_ring;

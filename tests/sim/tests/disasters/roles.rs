@@ -135,6 +135,7 @@ impl Start {
         let settings = Settings {
             flush_dir: folder.path().join("flush"),
             marker: folder.path().join("marker"),
+            unsynced_for: environment.scenario.grace * 5 / 6,
             // As in the chart.
             unregister_on_shutdown: false,
             ..Settings::from_config(&config, Path::new(WAL_DIR))
@@ -207,7 +208,7 @@ impl Start {
                 delete_settle: FLUSHED_AFTER,
                 interval: Duration::from_secs(environment.scenario.zones as u64),
                 writers_probe: GRACE,
-                grace: GRACE,
+                grace: environment.scenario.grace,
                 gc_interval: GRACE / 2,
                 // No partition lasts as long as the hour of the program.
                 seal_after: if environment.scenario.has_zones() { GRACE * 100 } else { GRACE * 2 },

@@ -51,6 +51,8 @@ pub(crate) struct Scenario {
     /// Whether replicas go to distinct zones of ingesters. These share one network.
     pub(crate) is_zone_aware: bool,
     pub(crate) heartbeat_timeout: Duration,
+    /// The compactors' grace period.
+    pub(crate) grace: Duration,
     /// How many of [`RULES`] apply.
     pub(crate) rules: usize,
     /// Whether [`MISTAKEN_RULE`] applies to the processes that start.
@@ -122,6 +124,7 @@ impl Scenario {
             zones: 1,
             is_zone_aware: false,
             heartbeat_timeout: Duration::from_secs(4),
+            grace: crate::environment::GRACE,
             has_mistaken_rule: false,
             history_age: None,
             rules: rng.random_range(0..=RULES.len()),

@@ -110,6 +110,16 @@ impl Bucket {
         copy.into_iter().try_for_each(|(key, body)| Ok(at_once(self.0.put(&key, body))?))
     }
 
+    /// Gives `key` an earlier content, which may be none.
+    pub(crate) fn reset(&self, key: &str, body: Option<&Bytes>) -> Result<()> {
+        tracing::info!(exists = body.is_some(), "resets {key}");
+        match body {
+            Some(body) => at_once(self.0.put(key, body.clone()))?,
+            None => at_once(self.0.delete(&[key.to_owned()]))?,
+        }
+        Ok(())
+    }
+
     pub(crate) fn damage(&self, key: &str, damage: Damage, place: usize) -> Result<()> {
         tracing::info!("damages {key}");
         match damage.apply(at_once(self.0.get(key))?.to_vec(), place) {
