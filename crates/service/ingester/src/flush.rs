@@ -148,11 +148,7 @@ impl Flusher {
             },
             None => log.probe(&volume).await?,
         };
-        if self.put_back(correction.as_ref()).await? {
-            // The next check compares the volume with the mended log.
-            return Ok(Step::Nothing);
-        }
-        if let Some(correction) = correction {
+        if let Some(correction) = self.put_back(log, &volume, correction).await? {
             self.report_correction(&volume, &correction).await?;
             return Ok(Step::Apply(correction));
         }

@@ -130,18 +130,17 @@ impl Flushed {
         Ok(())
     }
 
-    /// Puts back the objects that are missing or truncated. Returns whether there were any. The volume must be the
-    /// bucket's own.
-    pub(crate) async fn put_back_missing(&self) -> Result<bool, CheckError> {
+    /// Puts back the objects that are missing or truncated. The volume must be the bucket's own.
+    pub(crate) async fn put_back_missing(&self) -> Result<(), CheckError> {
         let _checking = self.checking.lock().await;
-        let mut has_changed = false;
         for (object, _) in self.stored() {
-            has_changed |= self.mend(&object, Depth::Footer).await? == Verdict::Unreadable(Remedy::PutBack);
+            self.mend(&object, Depth::Footer).await?;
         }
-        Ok(has_changed)
+        Ok(())
     }
 
     /// Like [`Self::put_back_missing`], for an upload that the bucket shows signs of, and the manifest has not noted.
+    /// Returns whether it was put back.
     pub(crate) async fn put_back_uncommitted(&self) -> Result<bool, CheckError> {
         let _checking = self.checking.lock().await;
         let dir = self.parts.dir.clone();

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use skald_catalog::{CommitId, Correction, Extent, Gap, LogEnd, LossRecord, LossState, LossSubject, Volume};
+use skald_catalog::{CommitId, Correction, Extent, Gap, LogEnd, LogWriter, LossRecord, LossState, LossSubject, Volume};
 use skald_model::{LogPosition, Timestamp, Writer};
 use skald_runtime::blocking;
 use skald_wal::{Cluster, WalError};
@@ -19,14 +19,29 @@ impl Flusher {
         blocking(move || volume::describe(dir.manifest(), dir.cluster())).await.expect("cloning does not panic")
     }
 
-    /// Puts back the objects that the store has forgotten, at the start and before `correction` ends a log for them.
-    /// Returns whether there were any.
-    pub(super) async fn put_back(&self, correction: Option<&Correction>) -> Result<bool, StepError> {
-        if correction.is_none() && self.integrity.check() == Check::Passed {
-            return Ok(false);
+    /// Puts back the objects that the store has forgotten, at the start and before the correction that a check has `found`
+    /// ends a log for them. Returns the correction that is still due.
+    pub(super) async fn put_back(
+        &self,
+        log: &mut LogWriter,
+        volume: &Volume,
+        mut found: Option<Correction>,
+    ) -> Result<Option<Correction>, StepError> {
+        if found.is_none() && self.integrity.check() == Check::Passed {
+            return Ok(None);
         }
-        let is_unconfirmed = correction.is_some_and(|correction| correction.end == Some(LogEnd::Consumed));
-        Ok(self.flushed.put_back_missing().await? || is_unconfirmed && self.flushed.put_back_uncommitted().await?)
+        if !self.flushed.is_empty() {
+            self.flushed.put_back_missing().await?;
+            // The keeper may have put objects back too.
+            if found.is_some() {
+                found = log.changes(volume).await?;
+            }
+        }
+        let is_unconfirmed = found.as_ref().is_some_and(|correction| correction.end == Some(LogEnd::Consumed));
+        if is_unconfirmed && self.flushed.put_back_uncommitted().await? {
+            found = log.changes(volume).await?;
+        }
+        Ok(found)
     }
 
     /// Stores the records of the losses that the volume has had.

@@ -146,6 +146,23 @@ async fn the_next_flush_notices_what_the_store_has_forgotten() {
 }
 
 #[tokio::test]
+async fn an_upload_that_was_cut_short_before_its_commit_is_replaced() {
+    let mut flushes = Flushes::in_world(keeping(World::without_final_flush()), 0).await;
+    let row = push(&flushes.ingester, 1).await.unwrap();
+    flushes.world.store.reject_next(u64::MAX);
+    flushes.ingester.shared().freeze().await;
+    until(|| !flushes.ingester.shared().dir.manifest().frozen.is_empty()).await;
+    flushes.world.stop(&flushes.ingester).await;
+    flushes.world.memory.put(&flushes.key(1), Bytes::new()).await.unwrap();
+    flushes.world.store.reject_next(0);
+    let key = flushes.key(1);
+    flushes.ingester = flushes.world.start().await;
+    flushes.ingester.flush().await;
+    assert_eq!(flushes.world.bucket_keys().await, [key]);
+    assert_eq!(flushes.world.bucket_rows().await, [row]);
+}
+
+#[tokio::test]
 async fn the_parts_of_a_split_memtable_come_back_with_their_own_rows() {
     let mut flushes = Flushes::in_world(keeping(World { object_bytes_max: 2000, ..World::new(1) }), 0).await;
     for number in 0..40 {

@@ -231,7 +231,11 @@ impl LogWriter {
         Ok(true)
     }
 
-    async fn changes(&mut self, volume: &Volume) -> Result<Option<Correction>, CatalogError> {
+    /// Like [`Self::check`], but returns a correction only if the volume must change.
+    ///
+    /// # Errors
+    /// As for [`Self::check`].
+    pub async fn changes(&mut self, volume: &Volume) -> Result<Option<Correction>, CatalogError> {
         let correction = self.check(volume).await?;
         Ok(correction.changes(volume).then_some(correction))
     }
