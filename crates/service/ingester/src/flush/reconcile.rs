@@ -1,14 +1,15 @@
-//! Brings the volume into agreement with the bucket: reports losses, and begins a new log if the old one cannot go on.
+//! Brings the volume into agreement with the bucket: puts lost objects back, reports the other losses, and begins a new
+//! log if the old one cannot go on.
 
 use std::sync::Arc;
 
-use skald_catalog::{CommitId, Correction, Extent, Gap, LogEnd, LossRecord, LossState, LossSubject, Volume};
+use skald_catalog::{CommitId, Correction, Extent, Gap, LogEnd, LogWriter, LossRecord, LossState, LossSubject, Volume};
 use skald_model::{LogPosition, Timestamp, Writer};
 use skald_runtime::blocking;
 use skald_wal::{Cluster, WalError};
 
 use super::{Flusher, StepError};
-use crate::{gateways, settings::random128, volume};
+use crate::{gateways, integrity::Check, settings::random128, volume};
 
 impl Flusher {
     /// The current state of the WAL directory.
@@ -16,6 +17,31 @@ impl Flusher {
         let dir = self.dir.clone();
         // The directory stays locked while the encoder syncs the manifest.
         blocking(move || volume::describe(dir.manifest(), dir.cluster())).await.expect("cloning does not panic")
+    }
+
+    /// Puts back the objects that the store has forgotten, at the start and before the correction that a check has `found`
+    /// ends a log for them. Returns the correction that is still due.
+    pub(super) async fn put_back(
+        &self,
+        log: &mut LogWriter,
+        volume: &Volume,
+        mut found: Option<Correction>,
+    ) -> Result<Option<Correction>, StepError> {
+        if found.is_none() && self.integrity.check() == Check::Passed {
+            return Ok(None);
+        }
+        if !self.flushed.is_empty() {
+            self.flushed.put_back_missing().await?;
+            // The keeper may have put objects back too.
+            if found.is_some() {
+                found = log.changes(volume).await?;
+            }
+        }
+        let is_unconfirmed = found.as_ref().is_some_and(|correction| correction.end == Some(LogEnd::Consumed));
+        if is_unconfirmed && self.flushed.put_back_uncommitted().await? {
+            found = log.changes(volume).await?;
+        }
+        Ok(found)
     }
 
     /// Stores the records of the losses that the volume has had.
@@ -37,7 +63,7 @@ impl Flusher {
             let (id, now) = (CommitId(random128(&self.entropy)), Timestamp(self.clock.now_ns()));
             self.catalog.heal_missing_log(&volume.writer, id, now).await?;
         }
-        for Gap { writer, seqs } in correction.gaps.iter().cloned() {
+        for Gap { writer, seqs } in correction.gaps.iter().filter(|gap| !self.flushed.makes_up_for(gap)).cloned() {
             let subject = LossSubject::Gap { writer, seqs };
             let cause = "the bucket was put back to a state before these flushes";
             tracing::error!(%subject, "a gap in the log: {cause}");
