@@ -73,6 +73,10 @@ impl RoleSpec {
 pub fn run(specs: &[RoleSpec]) -> ExitCode {
     memory::share_arenas();
     memory::reuse_buffers();
+    if let Err(error) = skald_tls::choose_key_exchanges() {
+        eprintln!("{error}");
+        return ExitCode::FAILURE;
+    }
     let program = match specs {
         [only] => Program::Role(only.role),
         _ => {

@@ -66,6 +66,7 @@ fn main() -> ExitCode {
 
 /// Runs the command on a single-threaded runtime, since a command mostly waits for I/O.
 fn run(cli: Cli) -> anyhow::Result<()> {
+    skald_tls::choose_key_exchanges().map_err(error::Usage)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(commands::run(cli))
 }

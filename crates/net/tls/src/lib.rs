@@ -6,6 +6,7 @@
 //!   does not affect open connections.
 //! - [`ClientFiles`]: the settings of a client that reads its files once.
 //! - [`Refusal`]: the reason why a client does not trust a server.
+//! - [`choose_key_exchanges`]: the switch for the post-quantum key exchange.
 //!
 //! Sessions are never resumed, because resumption would skip the check against the current CAs. All cryptography comes
 //! from `rustls` and AWS-LC. This crate knows nothing of sockets, HTTP or the configuration file.
@@ -13,6 +14,7 @@
 mod authorities;
 mod client;
 mod files;
+mod key_exchange;
 mod material;
 mod refusal;
 mod reload;
@@ -21,13 +23,13 @@ mod server;
 mod tests;
 mod validity;
 
-use std::sync::Arc;
-
-use rustls::{SupportedProtocolVersion, crypto::CryptoProvider, version};
+use rustls::{SupportedProtocolVersion, version};
 
 pub use authorities::Authorities;
 pub use client::ClientTls;
 pub use files::{ClientFiles, SYSTEM_CA_SETTING};
+use key_exchange::provider;
+pub use key_exchange::{allows_post_quantum, choose_key_exchanges};
 pub use material::Identity;
 pub use refusal::Refusal;
 pub use reload::{Live, Reloader, Source, TlsError};
@@ -49,8 +51,4 @@ impl MinVersion {
             Self::Tls13 => vec![&version::TLS13],
         }
     }
-}
-
-fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::aws_lc_rs::default_provider())
 }

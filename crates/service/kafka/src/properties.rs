@@ -15,6 +15,9 @@ const OFFSET_RESET: &str = "auto.offset.reset";
 
 const GROUP_PROTOCOL: &str = "group.protocol";
 
+/// librdkafka uses OpenSSL, which offers a post-quantum key exchange from version 3.5 on.
+const CLASSICAL_GROUPS: (&str, &str) = ("ssl.curves.list", "X25519:P-256:P-384");
+
 /// Properties that differ from librdkafka's defaults.
 const DEFAULTS: [(&str, &str); 9] = [
     ("client.id", "skald"),
@@ -75,6 +78,9 @@ pub(crate) fn of(config: &KafkaConfig) -> Result<ClientConfig, SettingError> {
         properties.set(GROUP_PROTOCOL, "classic").set("partition.assignment.strategy", assignor);
     }
     authenticate(&config.authentication, &mut properties)?;
+    if !skald_tls::allows_post_quantum() {
+        properties.set(CLASSICAL_GROUPS.0, CLASSICAL_GROUPS.1);
+    }
     for property in &config.properties {
         properties.set(&property.name, property.value.reveal());
     }
@@ -145,4 +151,21 @@ fn authenticate(authentication: &KafkaAuthentication, properties: &mut ClientCon
         properties.set("ssl.endpoint.identification.algorithm", "none");
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use rdkafka::consumer::BaseConsumer;
+
+    use super::*;
+
+    #[test]
+    fn openssl_knows_the_classical_groups() {
+        let (name, groups) = CLASSICAL_GROUPS;
+        for (groups, is_known) in [(groups, true), ("X25519:P-0", false)] {
+            let consumer =
+                ClientConfig::new().set("security.protocol", "ssl").set(name, groups).create::<BaseConsumer>();
+            assert_eq!(consumer.is_ok(), is_known, "{groups}");
+        }
+    }
 }

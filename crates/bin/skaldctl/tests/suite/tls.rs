@@ -8,9 +8,9 @@ use std::{
 };
 
 use rustls::{
-    RootCertStore, ServerConfig, ServerConnection, StreamOwned,
+    NamedGroup, RootCertStore, ServerConfig, ServerConnection, StreamOwned,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
-    server::WebPkiClientVerifier,
+    server::{Acceptor, WebPkiClientVerifier},
 };
 
 use crate::support::{command, finish};
@@ -111,4 +111,36 @@ async fn the_usual_self_signed_certificate_is_trusted_when_named_and_else_refuse
     assert_eq!(run.code, Some(1), "{}", run.stderr);
     assert!(run.stderr.contains("name the certificate itself in --ca-cert"), "{}", run.stderr);
     assert!(!run.stderr.contains("trying again"), "{}", run.stderr);
+}
+
+#[tokio::test]
+async fn one_variable_turns_off_the_post_quantum_key_exchange() {
+    /// The payload of a packet on any IPv6 path.
+    const PACKET_BYTES: usize = 1220;
+    let labels = |addr: &str, value: &str| {
+        let mut labels = command(&["labels", "--addr", addr, "--tls-skip-verify"]);
+        labels.env("SKALD_TLS_POST_QUANTUM", value);
+        finish(labels, b"")
+    };
+    for (value, is_offered) in [("", true), ("true", true), ("false", false)] {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let addr = format!("https://{}", listener.local_addr().unwrap());
+        let hello = std::thread::spawn(move || {
+            let (mut socket, mut acceptor, mut bytes) = (listener.accept().unwrap().0, Acceptor::default(), 0);
+            loop {
+                let read = acceptor.read_tls(&mut socket).unwrap();
+                assert!(read > 0, "the client has left");
+                bytes += read;
+                if let Some(accepted) = acceptor.accept().map_err(|(error, _)| error).unwrap() {
+                    return (accepted.client_hello().named_groups().unwrap().to_vec(), bytes);
+                }
+            }
+        });
+        labels(&addr, value).await;
+        let (groups, bytes) = hello.join().unwrap();
+        assert_eq!(groups.contains(&NamedGroup::X25519MLKEM768), is_offered, "{value}: {groups:?}");
+        assert!(groups.contains(&NamedGroup::X25519) && (bytes > PACKET_BYTES) == is_offered, "{value}: {bytes}");
+    }
+    let run = labels("https://127.0.0.1:1", "off").await;
+    assert!(run.code == Some(2) && run.stderr.contains("set it to true or false"), "{}", run.stderr);
 }
