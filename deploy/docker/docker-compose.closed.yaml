@@ -30,9 +30,11 @@ services:
     volumes:
       - ./closed/promtail.yaml:/etc/promtail/config.yaml:ro
       - ./secrets/ca.crt:/run/skald/ca.crt:ro
+      # Overwrite this file to rotate the token. The mount would not follow a renamed one.
       - ./secrets/agent.token:/run/skald/agent.token:ro
 
   fluent-bit:
+    # After a rotation, put the new token here too, and run `docker compose up` again. `restart` keeps the old variable.
     env_file: [./secrets/agent.env]
     volumes:
       - ./closed/fluent-bit.yaml:/fluent-bit/etc/skald.yaml:ro

@@ -5,6 +5,7 @@ positions:
   filename: /tmp/positions.yaml
 clients:
   - url: http://skald:3100/loki/api/v1/push
+    backoff_config: {max_retries: 0} # no limit; otherwise lines are dropped after nine minutes
 scrape_configs:
   - job_name: files
     static_configs:

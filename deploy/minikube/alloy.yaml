@@ -57,6 +57,7 @@ alloy:
       }
       loki.write "skald" {
         endpoint {
-          url = "http://skald-gateway.default.svc/loki/api/v1/push"
+          url                 = "http://skald-gateway.default.svc/loki/api/v1/push"
+          max_backoff_retries = 0 // no limit; otherwise lines are dropped after nine minutes
         }
       }

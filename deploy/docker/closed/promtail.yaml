@@ -7,6 +7,7 @@ clients:
   - url: https://skald:3100/loki/api/v1/push
     tls_config: {ca_file: /run/skald/ca.crt}
     bearer_token_file: /run/skald/agent.token
+    backoff_config: {max_retries: 0} # no limit; otherwise lines are dropped after nine minutes
 scrape_configs:
   - job_name: files
     static_configs:

@@ -290,7 +290,7 @@ collector:
   # `docs/teams.md`.
   tenants: {}
   # -- Secret whose key `token` holds the token of a user with the `push` permission for all these tenants. Required once
-  # `closed.enabled` enforces authentication.
+  # `closed.enabled` enforces authentication. The collector follows a change of the Secret without a restart.
   tokenSecret: ""
   # -- Configuration of the collector, merged over `files/collector.yaml`. Each of `tenants` gets a copy of the result,
   # under the names `file_log/TENANT`, `otlp_http/TENANT` and `logs/TENANT`.

@@ -3,6 +3,7 @@
 //! - `render`: every case of values is valid for helm and for Kubernetes, and invalid values are rejected.
 //! - `consistency`: selectors, ports, probes, volumes and names match across objects.
 //! - `admission`: namespace policies and OpenShift admit every pod.
+//! - `agents`: the shipped agents retry without a limit, and the collector reads its token from a file.
 //! - `programs`: the rendered arguments and files are accepted by the programs.
 //! - `commands`: `skaldctl` imports, repairs and backs up with every shipped configuration.
 //! - `monitoring`: rules and dashboard are well-formed.
@@ -21,6 +22,7 @@
 //! - `upgrade`: changes to an existing cluster that the chart rejects.
 
 mod admission;
+mod agents;
 mod closed;
 mod commands;
 mod consistency;

@@ -174,7 +174,7 @@ fn grafana_reads_the_tenant_that_the_collector_writes() -> Result<()> {
     let exporter = &file("skald-collector", "/data/collector.yaml")?["exporters"]["otlp_http"];
     ensure!(exporter["endpoint"] == "https://skald-all.logs.svc:3100/otlp", "{exporter}");
     ensure!(
-        exporter["headers"]["X-Scope-OrgID"] == "shop" && exporter["headers"]["Authorization"].is_string(),
+        exporter["headers"]["X-Scope-OrgID"] == "shop" && exporter["auth"]["authenticator"] == "bearertokenauth",
         "{exporter}"
     );
     let source = &file("skald-data-source", "/data/skald.yaml")?["datasources"][0];

@@ -7,14 +7,20 @@
 {{- if and $closed.strict (not $c.tokenSecret) }}{{ fail "collector.tokenSecret must name a Secret with a token, because closed.enabled requires authentication" }}{{ end }}
 {{- $headers := dict }}
 {{- if .Values.authEnabled }}{{ $_ := set $headers "X-Scope-OrgID" $c.tenant }}{{ end }}
-{{- if $c.tokenSecret }}{{ $_ := set $headers "Authorization" "Bearer ${env:SKALD_TOKEN}" }}{{ end }}
 {{- $exporter := dict "endpoint" (printf "%s/otlp" (include "skald.urlFor" (dict "root" . "role" "distributor"))) "headers" $headers }}
 {{- if $closed.enabled }}
 {{- $_ := set $exporter "tls" (dict "ca_file" "/etc/collector/ca.crt" "server_name_override" $closed.serverName) }}
 {{- end }}
 {{- $config := .Files.Get "files/collector.yaml" | fromYaml }}
 {{- $patterns := $config.receivers.file_log.include }}
+{{- if $c.tokenSecret }}
+{{- /* The kubelet renews a file when its Secret changes, but no variable. Without the wait, the first batches could get 401 and be dropped. */}}
+{{- $_ := set $config.extensions "bearertokenauth" (dict "filename" "/etc/collector/token" "wait_for_token_file" true "retry_on_failure" (dict "enabled" true "interval" "1s" "max_retries" 10)) }}
+{{- $_ := set $exporter "auth" (dict "authenticator" "bearertokenauth") }}
+{{- end }}
 {{- $config = mergeOverwrite $config (dict "exporters" (dict "otlp_http" $exporter)) (deepCopy ($c.config | default dict)) }}
+{{- /* A list in `collector.config` replaces the whole list. */}}
+{{- if $c.tokenSecret }}{{ $_ := set $config.service "extensions" (append $config.service.extensions "bearertokenauth" | uniq) }}{{ end }}
 {{- /* A push has one tenant, and a full queue stops its receiver. So each tenant gets a pipeline that shares nothing. */}}
 {{- $tenantOf := dict }}
 {{- range $tenant, $namespaces := $c.tenants }}
@@ -88,10 +94,6 @@ spec:
           env:
             - name: NODE_NAME
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
-            {{- with $c.tokenSecret }}
-            - name: SKALD_TOKEN
-              valueFrom: {secretKeyRef: {name: {{ . }}, key: token}}
-            {{- end }}
           securityContext:
             {{- include "skald.containerSecurity" . | nindent 12 }}
           resources:
@@ -108,6 +110,9 @@ spec:
               - configMap: {name: {{ $name }}}
               {{- if $closed.enabled }}
               - secret: {name: {{ $closed.tlsSecret }}, items: [{key: ca.crt, path: ca.crt}]}
+              {{- end }}
+              {{- with $c.tokenSecret }}
+              - secret: {name: {{ . }}, items: [{key: token, path: token}]}
               {{- end }}
         - {name: pods, hostPath: {path: /var/log/pods}}
         # With Docker, the files of pods are links to here.
