@@ -29,7 +29,7 @@ pub use erasure::{Erasure, LabelValues};
 pub use meter::Meter;
 pub use reason::Reason;
 pub use refusal::{Amount, Refusal, first_day_of_refusals};
-pub use refusal_report::{ReasonTotal, RefusalReport, RefusalRow, Refusals};
+pub use refusal_report::{ExpiredLines, ReasonTotal, RefusalReport, RefusalRow, Refusals};
 pub use report::{Grouping, Report, Selection};
 pub use summary::{Bytes, CostlyPattern, Row, Summary};
 pub use table::{Kind, Table};

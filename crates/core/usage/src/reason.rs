@@ -1,8 +1,8 @@
-//! The reasons why lines are not stored, each with its name and the sentences that people read.
+//! The reasons why pushed lines are not shown, each with its name and the sentences that people read.
 
 macro_rules! reasons {
     ($($variant:ident = $name:literal: $text:literal;)+) => {
-        /// A reason why lines are not stored.
+        /// A reason why lines are not stored, or with [`Reason::Expired`] why stored lines are hidden at once.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Reason {
             $(#[doc = $text] $variant,)+
@@ -49,7 +49,7 @@ reasons! {
     TooOld = "greater_than_max_sample_age":
         "The timestamps are too old. Check the sender's clock, or raise limits_config.reject_old_samples_max_age.";
     OtherUnit = "wrong_unit_of_time":
-        "The timestamps are in seconds, milliseconds or microseconds. Send nanoseconds.";
+        "The timestamps are in seconds, milliseconds or microseconds. Send nanoseconds. In a document's date or a Kafka record, correct the sender's conversion.";
     TooFarInFuture = "too_far_in_future":
         "The timestamps are in the future. Check the sender's clock and time zone, or raise limits_config.creation_grace_period.";
     MetadataTooLarge = "structured_metadata_too_large":
@@ -96,6 +96,8 @@ reasons! {
         "No tenant is named. Set the header X-Scope-OrgID in the agent, or the tenant of the Kafka topic.";
     InvalidTenant = "invalid_tenant":
         "The tenant is invalid, or several are named. Correct the header X-Scope-OrgID, or tenant_from of the Kafka topic.";
+    Expired = "past_retention":
+        "The lines were stored, but were already past their retention period. Queries hide them, and compaction removes them. Check the timestamps, or raise limits_config.retention_period or the period in retention_stream.";
 }
 
 impl Reason {

@@ -36,6 +36,21 @@ pub struct Refusals {
     /// The refusals that may concern the selected streams, but lack the labels that would decide. Empty for a user with
     /// a selector.
     pub unattributed: Vec<ReasonTotal>,
+    /// The lines that were past their retention period when they arrived. They were stored, so no other field counts them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expired: Option<ExpiredLines>,
+}
+
+/// The lines of a time range that were stored, but hidden at once.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ExpiredLines {
+    /// The sum of all rows.
+    #[serde(flatten)]
+    pub total: ReasonTotal,
+    /// The largest rows, in that order.
+    pub rows: Vec<RefusalRow>,
+    /// The number of further rows.
+    pub omitted: usize,
 }
 
 /// The refusals for one reason.
@@ -76,6 +91,9 @@ pub struct RefusalRow {
 /// Sums by the name of the reason, and whether they are retryable.
 type Totals = BTreeMap<(String, bool), Amount>;
 
+/// The amounts of each tenant and refusal, by hour.
+type Rows = BTreeMap<(Option<TenantId>, Refusal), BTreeMap<i64, Amount>>;
+
 /// Adds up days of refusals.
 #[derive(Debug)]
 pub struct RefusalReport {
@@ -83,7 +101,8 @@ pub struct RefusalReport {
     /// `None` for all tenants, whose labels are then left out.
     selections: Option<BTreeMap<TenantId, Selection>>,
     is_of_timestamps: bool,
-    rows: BTreeMap<(Option<TenantId>, Refusal), BTreeMap<i64, Amount>>,
+    rows: Rows,
+    expired: Rows,
     unattributed: Totals,
 }
 
@@ -91,11 +110,12 @@ impl RefusalReport {
     /// An empty report of `hours` since the epoch. Without `selections` it is for operators: it has all tenants and no
     /// labels, and also the refusals without a tenant.
     pub fn new(hours: Range<i64>, selections: Option<BTreeMap<TenantId, Selection>>) -> Self {
-        Self { hours, selections, is_of_timestamps: false, rows: BTreeMap::new(), unattributed: Totals::new() }
+        let (rows, expired, unattributed) = Default::default();
+        Self { hours, selections, is_of_timestamps: false, rows, expired, unattributed }
     }
 
-    /// Takes the range for that of a query. The record goes by arrival, so lines that were refused for their timestamps
-    /// then count in every hour.
+    /// Takes the range for that of a query. The record goes by arrival, so lines that were refused or hidden for their
+    /// timestamps then count in every hour.
     #[must_use]
     pub fn of_timestamps(self) -> Self {
         Self { is_of_timestamps: true, ..self }
@@ -120,10 +140,10 @@ impl RefusalReport {
     fn add_account(&mut self, day: u32, tenant: Option<&TenantId>, account: &Account, selection: Option<&Selection>) {
         for (subject, counts) in &account.rows {
             let Subject::Refused(refusal, unit) = subject else { continue };
-            let is_about_time = matches!(
-                Reason::named(&refusal.reason),
-                Some(Reason::TooOld | Reason::OtherUnit | Reason::TooFarInFuture)
-            );
+            let reason = Reason::named(&refusal.reason);
+            let is_expired = reason == Some(Reason::Expired);
+            let is_about_time =
+                is_expired || matches!(reason, Some(Reason::TooOld | Reason::OtherUnit | Reason::TooFarInFuture));
             let is_in_range = |hour: &i64| self.hours.contains(hour) || (self.is_of_timestamps && is_about_time);
             let hours = (i64::from(day) * DAY_HOURS..).zip(counts).filter(|(hour, n)| **n > 0 && is_in_range(hour));
             let hours: Vec<_> = hours.map(|(hour, count)| (hour, Amount::of(*unit, *count))).collect();
@@ -134,47 +154,57 @@ impl RefusalReport {
                 None => refusal.with_labels(Labels::empty()),
                 Some(selection) if selection.includes(&refusal.labels) => Refusal::clone(refusal),
                 Some(selection) => {
-                    if !selection.hides_streams && selection.may_include(&refusal.labels) {
+                    if !is_expired && !selection.hides_streams && selection.may_include(&refusal.labels) {
                         let total = self.unattributed.entry(key_of(refusal)).or_default();
                         hours.into_iter().for_each(|(_, amount)| *total += amount);
                     }
                     continue;
                 }
             };
-            let row = self.rows.entry((tenant.cloned(), shown)).or_default();
+            let rows = if is_expired { &mut self.expired } else { &mut self.rows };
+            let row = rows.entry((tenant.cloned(), shown)).or_default();
             hours.into_iter().for_each(|(hour, amount)| *row.entry(hour).or_default() += amount);
         }
     }
 
-    /// Returns the sums, and the `limit` largest rows.
+    /// Returns the sums, and the `limit` largest rows of refusals and of expired lines.
     pub fn finish(self, limit: usize) -> Refusals {
-        let mut totals = Totals::new();
-        let mut rows = Vec::new();
-        for (key, hours) in &self.rows {
-            let mut sum = Amount::default();
-            hours.values().for_each(|amount| sum += *amount);
-            *totals.entry(key_of(&key.1)).or_default() += sum;
-            rows.push((sum, key, hours));
-        }
-        rows.sort_by_key(|(sum, ..)| Reverse(size(*sum)));
-        let rows = rows.into_iter().take(limit).map(|(amount, (tenant, refusal), hours)| RefusalRow {
-            tenant: tenant.as_ref().map_or_else(String::new, TenantId::to_string),
-            labels: refusal.labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
-            reason: refusal.reason.to_string(),
-            rule: refusal.rule.clone(),
-            retryable: refusal.is_retryable,
-            amount,
-            hours: hours.iter().map(|(hour, it)| (hour * HOUR_SECONDS, it.lines, it.pushes, it.bytes)).collect(),
-        });
+        let (reasons, rows, omitted) = listed(&self.expired, limit);
+        let expired = reasons.into_iter().next().map(|total| ExpiredLines { total, rows, omitted });
+        let (reasons, rows, omitted) = listed(&self.rows, limit);
         Refusals {
             start: self.hours.start * HOUR_SECONDS,
             end: self.hours.end * HOUR_SECONDS,
-            reasons: explained(totals),
-            rows: rows.collect(),
-            omitted: self.rows.len().saturating_sub(limit),
+            reasons,
+            rows,
+            omitted,
             unattributed: explained(self.unattributed),
+            expired,
         }
     }
+}
+
+/// Returns the sums of `all` rows, the `limit` largest rows, and the number of the others.
+fn listed(all: &Rows, limit: usize) -> (Vec<ReasonTotal>, Vec<RefusalRow>, usize) {
+    let mut totals = Totals::new();
+    let mut rows = Vec::new();
+    for (key, hours) in all {
+        let mut sum = Amount::default();
+        hours.values().for_each(|amount| sum += *amount);
+        *totals.entry(key_of(&key.1)).or_default() += sum;
+        rows.push((sum, key, hours));
+    }
+    rows.sort_by_key(|(sum, ..)| Reverse(size(*sum)));
+    let rows = rows.into_iter().take(limit).map(|(amount, (tenant, refusal), hours)| RefusalRow {
+        tenant: tenant.as_ref().map_or_else(String::new, TenantId::to_string),
+        labels: refusal.labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+        reason: refusal.reason.to_string(),
+        rule: refusal.rule.clone(),
+        retryable: refusal.is_retryable,
+        amount,
+        hours: hours.iter().map(|(hour, it)| (hour * HOUR_SECONDS, it.lines, it.pushes, it.bytes)).collect(),
+    });
+    (explained(totals), rows.collect(), all.len().saturating_sub(limit))
 }
 
 fn key_of(refusal: &Refusal) -> (String, bool) {

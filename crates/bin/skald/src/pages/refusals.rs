@@ -1,10 +1,10 @@
 //! The part of `/status` with the refusals of the whole cluster.
 
-use std::{sync::Arc, time::Duration};
+use std::{slice::from_ref, sync::Arc, time::Duration};
 
 use skald_runtime::blocking;
 use skald_server::Markup;
-use skald_usage::{RefusalReport, Refusals};
+use skald_usage::{ExpiredLines, ReasonTotal, RefusalReport, RefusalRow, Refusals};
 use skald_wire::api::read_refusals;
 use tokio::time::timeout;
 
@@ -28,18 +28,30 @@ pub(super) async fn render(shared: Arc<Shared>) -> Markup {
         let added = tables.days.iter().filter(|table| report.add_day(table.day, &table.encoded)).count();
         let is_complete = added == tables.days.len() && tables.unreadable.is_empty();
         let warning = (!is_complete).then(|| Markup::paragraph("A part of the record of refusals is unreadable."));
-        [table(&report.finish(usize::MAX))].into_iter().chain(warning).collect()
+        let refusals = report.finish(usize::MAX);
+        [refused(&refusals)].into_iter().chain(refusals.expired.as_ref().map(expired)).chain(warning).collect()
     });
     rendering.await.unwrap_or_else(|error| unknown(&error.to_string()))
 }
 
-fn table(refusals: &Refusals) -> Markup {
+fn refused(refusals: &Refusals) -> Markup {
     if refusals.reasons.is_empty() {
         return Markup::paragraph("The cluster has refused no line today or yesterday (UTC).");
     }
-    let rows = refusals.reasons.iter().map(|total| {
-        let of_reason =
-            refusals.rows.iter().filter(|row| (&row.reason, row.retryable) == (&total.reason, total.retryable));
+    let title =
+        "Refusals and drops in the whole cluster, today and yesterday. skaldctl refusals lists a tenant's streams.";
+    Markup::from_iter([Markup::paragraph(title), table("Not stored", &refusals.reasons, &refusals.rows)])
+}
+
+fn expired(expired: &ExpiredLines) -> Markup {
+    let title = "Lines that arrived after their retention period, today and yesterday.";
+    Markup::from_iter([Markup::paragraph(title), table("Stored, but hidden", from_ref(&expired.total), &expired.rows)])
+}
+
+/// `fate` is the heading of the amounts.
+fn table(fate: &str, totals: &[ReasonTotal], rows: &[RefusalRow]) -> Markup {
+    let rows = totals.iter().map(|total| {
+        let of_reason = rows.iter().filter(|row| (&row.reason, row.retryable) == (&total.reason, total.retryable));
         let last_hour = of_reason.clone().filter_map(|row| Some(row.hours.last()?.0)).max().unwrap_or_default();
         let last_hour = jiff::Timestamp::from_second(last_hour).unwrap_or_default().strftime("%F %R").to_string();
         let mut tenants = Vec::new();
@@ -56,8 +68,5 @@ fn table(refusals: &Refusals) -> Markup {
         let cells = [&total.reason, &total.amount.to_string(), &last_hour, &tenants.join(", "), &total.message];
         Markup::row(None, cells.map(Markup::text))
     });
-    let headers = ["Reason", "Not stored", "Last hour (UTC)", "Tenants", "Cause and remedy"];
-    let title =
-        "Refusals and drops in the whole cluster, today and yesterday. skaldctl refusals lists a tenant's streams.";
-    Markup::from_iter([Markup::paragraph(title), Markup::table(&headers, rows)])
+    Markup::table(&["Reason", fate, "Last hour (UTC)", "Tenants", "Cause and remedy"], rows)
 }

@@ -1,4 +1,6 @@
-//! `refusals`: shows the lines that were refused or dropped, with the server's remedies.
+//! `refusals`: shows the lines that were refused or dropped, and apart those that had expired, with the server's remedies.
+
+use std::slice::from_ref;
 
 use anstyle::Style;
 use jiff::tz::TimeZone;
@@ -30,9 +32,11 @@ pub(crate) async fn run(session: &Session, args: &RefusalsArgs) -> anyhow::Resul
     let report: Envelope<Refusals> = session.client.get(path, params).await?;
     session.report(&report.warnings, None);
     let refusals = report.data;
-    session.print(&refusals.rows, render(&refusals, &session.zone, session.palette.heading()))?;
-    if refusals.omitted > 0 {
-        session.notes.print(&format!("Without {}: raise --limit.", counted(refusals.omitted, "smaller row")));
+    let rows = refusals.rows.iter().chain(refusals.expired.iter().flat_map(|expired| &expired.rows));
+    session.print(rows, render(&refusals, &session.zone, session.palette.heading()))?;
+    let omitted = refusals.omitted + refusals.expired.as_ref().map_or(0, |expired| expired.omitted);
+    if omitted > 0 {
+        session.notes.print(&format!("Without {}: raise --limit.", counted(omitted, "smaller row")));
     }
     for total in &refusals.unattributed {
         session.notes.print(&format!("In unknown streams, {}", sentence(total)));
@@ -46,13 +50,20 @@ pub(crate) async fn run(session: &Session, args: &RefusalsArgs) -> anyhow::Resul
 }
 
 fn render(refusals: &Refusals, zone: &TimeZone, heading: Style) -> String {
-    if refusals.reasons.is_empty() {
-        return "No refused or dropped lines.\n".to_owned();
-    }
+    let refused = match refusals.reasons.is_empty() {
+        true => "No refused or dropped lines.\n".to_owned(),
+        false => listing("Not stored", &refusals.reasons, &refusals.rows, zone, heading),
+    };
+    let Some(expired) = &refusals.expired else { return refused };
+    format!("{refused}\n{}", listing("Stored, but hidden", from_ref(&expired.total), &expired.rows, zone, heading))
+}
+
+/// Returns a table of `rows`, whose amounts have the heading `fate`, and a sentence for each of `totals`.
+fn listing(fate: &str, totals: &[ReasonTotal], rows: &[RefusalRow], zone: &TimeZone, heading: Style) -> String {
     let headings = [
         ("Tenant", Align::Left),
         ("Reason", Align::Left),
-        ("Not stored", Align::Right),
+        (fate, Align::Right),
         ("Bytes", Align::Right),
         ("Last hour", Align::Left),
         ("Stream", Align::Left),
@@ -69,8 +80,8 @@ fn render(refusals: &Refusals, zone: &TimeZone, heading: Style) -> String {
         ];
         Vec::from(texts.map(|text| (text, Style::new())))
     };
-    let rows: Vec<_> = refusals.rows.iter().map(cells).collect();
-    let sentences: Vec<String> = refusals.reasons.iter().map(sentence).collect();
+    let rows: Vec<_> = rows.iter().map(cells).collect();
+    let sentences: Vec<String> = totals.iter().map(sentence).collect();
     format!("{}\n{}\n", table::render(&headings, &rows, heading), sentences.join("\n"))
 }
 

@@ -120,6 +120,40 @@ fn lines_with_wrong_timestamps_explain_queries_of_any_range() {
     assert_eq!(Vec::from_iter(found.iter().map(|total| total.reason.as_str())), [Reason::TooOld.name()]);
 }
 
+/// The table of the stored sample with expired lines.
+fn expired_sample() -> Table {
+    let meter = meter();
+    refuse(&meter, "t", Reason::Expired, &[("team", "a")], 8);
+    refuse(&meter, "t", Reason::Expired, &[("team", "b")], 4);
+    refuse(&meter, "t", Reason::Expired, &[], 2);
+    refuse(&meter, "t", Reason::LineTooLong, &[("team", "b")], 1);
+    meter.take()
+}
+
+#[test]
+fn expired_lines_are_listed_apart() {
+    for encoded in [&expired_sample().encode()[..], include_bytes!("../../samples/refusals-v1-expired.bin")] {
+        let lines = |totals: &[ReasonTotal]| totals.iter().map(|total| total.amount.lines).sum::<u64>();
+        // The refused lines, and the expired ones with their listed and omitted rows.
+        for (mut report, expect) in [
+            (RefusalReport::new(0..99, None), (1, Some((14, 1, 0)))),
+            (of_selector(0..99, "{}", false), (1, Some((14, 2, 1)))),
+            (of_selector(0..99, "{team=`a`}", false), (0, Some((8, 1, 0)))),
+            (of_selector(0..99, "{team=`b`}", true), (1, Some((4, 1, 0)))),
+            (of_selector(0..99, "{team=`c`}", false), (0, None)),
+            (of_selector(0..1, "{}", false), (0, None)),
+            (of_selector(0..1, "{team=`b`}", false).of_timestamps(), (0, Some((4, 1, 0)))),
+        ] {
+            assert!(report.add_day(1, encoded));
+            let found = report.finish(2);
+            let expired = found.expired.as_ref().map(|it| (it.total.amount.lines, it.rows.len(), it.omitted));
+            assert_eq!((lines(&found.reasons), expired), expect, "{found:?}");
+            assert!(found.unattributed.is_empty(), "{found:?}");
+            assert!(found.rows.iter().all(|row| row.reason == Reason::LineTooLong.name()), "{found:?}");
+        }
+    }
+}
+
 #[test]
 fn a_reason_of_a_later_version_is_reported() {
     let meter = meter();

@@ -5,7 +5,7 @@ import { sent } from '../api/query.js';
 import { el, show } from '../shell/dom.js';
 import { now } from '../time/now.js';
 import { lengthOf } from '../time/time.js';
-import { refusalsLink } from '../views/refusals.js';
+import { isRecorded, refusalsLink } from '../views/refusals.js';
 
 /** @typedef {{ kind: string, message: string, timestamp?: string, suggestion?: { query: string, search?: string } }} Reason */
 
@@ -35,7 +35,7 @@ export function reasons(query, span, tookMs, signal, actions) {
     if (actions && elsewhere)
       button.push(' ', el('button', { onclick: () => actions.setRange(dayUpTo(elsewhere)) }, 'Go there'));
     else if (actions && !suggestion) button.push(' ', widener(span, actions));
-    const link = found.some(({ kind }) => kind === 'refused') ? [' ', refusalsLink(parameters.query)] : [];
+    const link = found.some(isRecorded) ? [' ', refusalsLink(parameters.query)] : [];
     show(root, found.map(({ message }) => message).join(' '), ...link, ...button);
   };
   if (tookMs < CHEAP_MS) load();

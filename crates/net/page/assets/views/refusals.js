@@ -1,4 +1,5 @@
-// Refusals: the lines that were refused or dropped, by reason and stream. The server words the causes and remedies.
+// Refusals: the lines that were refused or dropped, by reason and stream, and apart those that were stored after their
+// retention period. The server words the causes and remedies.
 
 import { ask, within } from '../api/api.js';
 import { bytes, count, several } from '../charts/numbers.js';
@@ -10,7 +11,8 @@ import { writeTime } from '../time/time.js';
 /** @typedef {{ reason: string, retryable: boolean, lines: number, pushes: number, bytes: number }} Counted */
 /** @typedef {Counted & { message: string }} Total */
 /** @typedef {Counted & { tenant: string, labels: Record<string, string>, rule?: string, hours: number[][] }} Row */
-/** @typedef {{ start: number, end: number, reasons: Total[], rows: Row[], omitted: number, unattributed: Total[] }} Report */
+/** @typedef {Total & { rows: Row[], omitted: number }} Expired */
+/** @typedef {{ start: number, end: number, reasons: Total[], rows: Row[], omitted: number, unattributed: Total[], expired?: Expired }} Report */
 
 /** Returns a link to this view. @param {string} [query] */
 export function refusalsLink(query) {
@@ -18,10 +20,16 @@ export function refusalsLink(query) {
   return el('a', { href: `?${parameters}` }, 'Refused and dropped lines');
 }
 
+/** Returns true if a reason for an empty result comes from this record. @param {{ kind: string }} reason */
+export function isRecorded({ kind }) {
+  return kind === 'refused' || kind === 'expired';
+}
+
 /** Returns the refusals among the reasons for an empty result. @param {{ kind: string, message: string }[]} reasons */
 export function refusalNotes(reasons) {
-  const refused = reasons.filter(({ kind }) => kind === 'refused');
-  return refused.map(({ message }) => el('p', { class: 'problem' }, message, ' ', refusalsLink()));
+  return reasons.filter(isRecorded).map(({ kind, message }) => {
+    return el('p', kind === 'refused' ? { class: 'problem' } : null, message, ' ', refusalsLink());
+  });
 }
 
 /** @param {HTMLElement} root @param {string} written @param {import('../time/time.js').Span} span @param {AbortSignal} signal */
@@ -31,17 +39,23 @@ export async function refusals(root, written, span, signal) {
   const answer = await ask('loki/api/v1/refusals', { query, ...within(span) }, signal);
   /** @type {Report} */
   const report = answer.data;
-  const hasTenants = report.rows.some((row) => row.tenant !== report.rows[0].tenant);
+  const { expired } = report;
+  const hasTenants = new Set([...report.rows, ...(expired?.rows ?? [])].map((row) => row.tenant)).size > 1;
+  /** @param {Total} total @param {Row[]} own @param {string} fate */
+  const listed = (total, own, fate) => {
+    const rows = own.map((row) => cells(row, hasTenants));
+    return [...told(total, ''), rows.length > 0 && table(['Stream', fate, 'Bytes', 'Last hour'], rows)];
+  };
   const sections = report.reasons.flatMap((total) => {
     const own = report.rows.filter((row) => row.reason === total.reason && row.retryable === total.retryable);
-    const rows = own.map((row) => cells(row, hasTenants));
-    return [...told(total, ''), rows.length > 0 && table(['Stream', 'Not stored', 'Bytes', 'Last hour'], rows)];
+    return listed(total, own, 'Not stored');
   });
+  const omitted = report.omitted + (expired?.omitted ?? 0);
   const times = `from ${writeTime(report.start * 1000)} to ${writeTime(report.end * 1000)}`;
   const notes = [
     report.start < report.end && `These pushes arrived ${times}.`,
     'The record has today and yesterday, in UTC.',
-    report.omitted > 0 && `The sums include ${several(report.omitted, 'smaller row')}.`,
+    omitted > 0 && `The sums include ${several(omitted, 'smaller row')}.`,
   ];
   reveal('usage');
   show(
@@ -50,6 +64,8 @@ export async function refusals(root, written, span, signal) {
     report.reasons.length === 0 && el('p', null, 'None in this time range.'),
     ...sections,
     ...report.unattributed.flatMap((total) => told(total, ' whose streams are unknown')),
+    expired && el('h2', null, 'Lines past their retention period'),
+    ...(expired ? listed(expired, expired.rows, 'Stored, but hidden') : []),
     ...answer.warnings.map((/** @type {string} */ text) => el('p', { class: 'problem' }, text)),
     el('p', { class: 'quiet' }, notes.filter(Boolean).join(' ')),
   );

@@ -1,4 +1,4 @@
-//! The refused and dropped lines that a query might have found.
+//! The refused, dropped and expired lines that a query might have found.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const TOLD_MAX: usize = 3;
 
 impl Inquiry<'_> {
-    /// Returns the `reason` why `log` finds nothing, and the refusals of its streams.
+    /// Returns the `reason` why `log` finds nothing, and the refusals and expired lines of its streams.
     pub(super) async fn with_refusals(self, log: &LogExpr, reason: Reason) -> Vec<Reason> {
         let mut log = log.clone();
         log.move_to_filters(&|name| self.request.scope.tests_metadata(name));
@@ -29,10 +29,12 @@ impl Inquiry<'_> {
         if !reason.lacks_streams() {
             return [reason].into_iter().chain(certain).collect();
         }
-        if refusals.reasons.is_empty() {
+        // Expired lines are older than those that a query finds, so they explain only a range without lines.
+        let expired = refusals.expired.as_ref().map(|expired| Reason::expired(&selector, &expired.total));
+        if refusals.reasons.is_empty() && expired.is_none() {
             return [reason].into_iter().chain(refusals.unattributed.first().map(Reason::maybe_refused)).collect();
         }
         // It would mislead to say that there is no such stream.
-        certain.chain(reason.has_timestamp().then_some(reason)).collect()
+        certain.chain(expired).chain(reason.has_timestamp().then_some(reason)).collect()
     }
 }

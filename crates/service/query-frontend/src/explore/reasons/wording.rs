@@ -26,7 +26,7 @@ const CANDIDATES_MAX: usize = 10_000;
 /// One reason, as the API returns it.
 #[derive(Debug, Serialize)]
 pub(crate) struct Reason {
-    /// `no_lines`, `no_field`, `no_value`, `no_match` or `refused`.
+    /// `no_lines`, `no_field`, `no_value`, `no_match`, `refused` or `expired`.
     kind: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     field: Option<String>,
@@ -77,6 +77,11 @@ impl Reason {
             None,
             format!("Skald has refused {amount} whose streams are unknown ({reason}). {message}"),
         )
+    }
+
+    pub(super) fn expired(selector: &str, ReasonTotal { reason, amount, message, .. }: &ReasonTotal) -> Self {
+        let message = format!("Skald has received {amount} of {} too late ({reason}). {message}", excerpt(selector));
+        Self::new("expired", None, message)
     }
 
     /// Returns true if no stream has lines, whatever the stages are.
