@@ -1,6 +1,6 @@
 //! Elasticsearch's bulk requests. The input is the uncompressed body.
 
-use skald_http_formats::push::{Allowance, Bulk, BulkOptions, DocumentMapping, bulk_response};
+use skald_http_formats::push::{AcceptedTimes, Allowance, Bulk, BulkOptions, DocumentMapping, bulk_response};
 use skald_model::Timestamp;
 
 /// Seeds, with `|` for a line break.
@@ -19,7 +19,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
 /// Parses a request, and checks that each item is either an entry or unreadable, and has a result.
 pub fn bulk_body(data: &[u8]) {
     let mapping = DocumentMapping::new(["_index", "service.name", "host.name"].map(str::to_owned).into());
-    let accepted = (Timestamp(0), Timestamp::from_secs(1_800_000_000));
+    let accepted = AcceptedTimes::between(Timestamp(0), Timestamp::from_secs(1_800_000_000));
     let Ok(bulk) = Bulk::parse(
         data,
         BulkOptions { index: "i", mapping: &mapping, accepted, now: Timestamp(1) },

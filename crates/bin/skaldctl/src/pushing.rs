@@ -6,7 +6,7 @@ use anyhow::{Context, anyhow};
 use bytes::Bytes;
 use prost::Message;
 use reqwest::{Response, StatusCode, header::RETRY_AFTER};
-use skald_http_formats::logproto::PushRequest;
+use skald_http_formats::{EXPIRED_LINES, logproto::PushRequest};
 
 use crate::{
     client::{self, Client},
@@ -45,6 +45,7 @@ pub(crate) fn encode(request: &PushRequest) -> anyhow::Result<Bytes> {
 }
 
 /// Sends `body`, up to `limited_tries_max` times while the server answers 429, and reports each retry to `print`.
+/// Also returns the number of stored lines that are already past their retention period.
 ///
 /// # Errors
 /// If a retry cannot fix the failure, such as a refused login or certificate.
@@ -53,19 +54,20 @@ pub(crate) async fn send(
     body: Bytes,
     limited_tries_max: u32,
     print: impl Fn(&str),
-) -> anyhow::Result<Outcome> {
+) -> anyhow::Result<(Outcome, u64)> {
     let (mut tries, mut backoff) = (0, retry::backoff());
     loop {
         let (error, retry_after, tries_max) = match client.push(body.clone()).await {
             Ok(response) => {
                 let (status, retry_after) = (response.status(), retry_after(&response));
+                let expired_lines = number(&response, EXPIRED_LINES).unwrap_or(0);
                 match client::error_for_status(response).await {
                     Ok(_) if status == BLOCKED => {
-                        return Ok(Outcome::Rejected(anyhow!("the server blocks this tenant's pushes")));
+                        return Ok((Outcome::Rejected(anyhow!("the server blocks this tenant's pushes")), 0));
                     }
-                    Ok(_) => return Ok(Outcome::Stored),
+                    Ok(_) => return Ok((Outcome::Stored, expired_lines)),
                     Err(error) if matches!(status, StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE) => {
-                        return Ok(Outcome::Rejected(error));
+                        return Ok((Outcome::Rejected(error), expired_lines));
                     }
                     Err(error) if status == StatusCode::TOO_MANY_REQUESTS => (error, retry_after, limited_tries_max),
                     Err(error) if status.is_server_error() => (error, retry_after, TRIES_MAX),
@@ -77,7 +79,7 @@ pub(crate) async fn send(
         };
         tries += 1;
         if tries >= tries_max {
-            return Ok(Outcome::GivenUp(error, tries));
+            return Ok((Outcome::GivenUp(error, tries), 0));
         }
         let delay = retry::next_delay(&mut backoff, retry_after);
         print(&format!("{error:#}; trying again in {:.1} s", delay.as_secs_f64()));
@@ -87,5 +89,29 @@ pub(crate) async fn send(
 
 /// The `Retry-After` header, in seconds. Servers of this API do not use its date form.
 fn retry_after(response: &Response) -> Option<Duration> {
-    response.headers().get(RETRY_AFTER)?.to_str().ok()?.parse().ok().map(Duration::from_secs)
+    number(response, RETRY_AFTER.as_str()).map(Duration::from_secs)
+}
+
+fn number(response: &Response, header: &str) -> Option<u64> {
+    response.headers().get(header)?.to_str().ok()?.parse().ok()
+}
+
+/// Counts the stored lines that are already past their retention period.
+#[derive(Default)]
+pub(crate) struct Expired(u64);
+
+impl Expired {
+    /// Adds those of a request. Returns a warning for the first ones, since a pipe may never end.
+    pub(crate) fn add(&mut self, lines: u64) -> Option<&'static str> {
+        let is_first = self.0 == 0 && lines > 0;
+        self.0 += lines;
+        is_first.then_some(
+            "lines are stored, but are already past their retention period: queries hide them, and compaction removes \
+             them. Check their timestamps, or raise limits_config.retention_period or the period in retention_stream",
+        )
+    }
+
+    pub(crate) fn count(&self) -> u64 {
+        self.0
+    }
 }

@@ -27,3 +27,6 @@ pub const WARNING: &str = "x-skald-warning";
 
 /// The start of each such warning, by which clients tell it from others.
 pub const MAY_LACK_LINES: &str = "the result may lack lines";
+
+/// The response header of a push with the number of stored lines that are already past their retention period.
+pub const EXPIRED_LINES: &str = "x-skald-expired-lines";

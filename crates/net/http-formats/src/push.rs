@@ -8,6 +8,7 @@
 //! Validation (label rules, limits, times) and further processing are the distributor's job.
 //! Formats and statuses: <https://grafana.com/docs/loki/latest/reference/loki-http-api/>.
 
+mod accepted_times;
 mod allowance;
 mod bulk;
 mod content_encoding;
@@ -34,6 +35,7 @@ use std::{borrow::Cow, ops::Range};
 use skald_memory::Shortage;
 use skald_model::Timestamp;
 
+pub use accepted_times::{AcceptedTimes, TimeFault};
 pub use allowance::Allowance;
 pub use bulk::{Bulk, BulkFailure, BulkItem, BulkOptions, DocumentMapping, bulk_response, document_response};
 pub use content_encoding::decode as decompress;

@@ -24,12 +24,13 @@ pub(crate) mod timestamps;
 mod truncation;
 
 use parking_lot::Mutex;
-use skald_http_formats::push::{Origin, PushStream};
+use skald_http_formats::push::{AcceptedTimes, Origin, PushStream};
 use skald_ingestion::{Backlog, Cardinality, Demotion};
 use skald_limits::Limits;
 use skald_model::{
     BatchEncoder, DEMOTED_VALUE, DETECTED_LEVEL, Labels, LabelsBuilder, StreamBatchBuilder, TenantId, Timestamp,
 };
+use skald_usage::Amount;
 
 pub(crate) use self::{
     entries::EntryRules, level::LevelDetector, metadata_budget::MetadataBudget, numbering::Numbering,
@@ -87,8 +88,7 @@ pub(crate) struct Context<'p> {
     /// `None` unless the tenant demotes labels with many values.
     pub(crate) cardinality: Option<&'p Mutex<Cardinality>>,
     pub(crate) now: Timestamp,
-    /// The oldest and the newest timestamp that are accepted.
-    pub(crate) accepted: (Timestamp, Timestamp),
+    pub(crate) accepted: AcceptedTimes,
     pub(crate) origin: Origin,
 }
 
@@ -150,7 +150,7 @@ impl Admission<'_> {
         timestamps: &Timestamps,
         buffers: &mut Buffers<'a>,
     ) {
-        let Context { tenant, limits, rates, now, accepted, .. } = self.context;
+        let Context { tenant, limits, rates, now, accepted, origin, .. } = self.context;
         let rules = EntryRules::new(limits, self.levels, labels, accepted);
         let (line_bytes, newest) = bytes_and_newest(stream);
         let stored = self.demote(labels, newest);
@@ -171,7 +171,7 @@ impl Admission<'_> {
         buffers.shards.resize_with(shards.max(buffers.shards.len()), StreamBatchBuilder::default);
         let mut moved = timestamps.of_stream(position).peekable();
         let Admitted { lines: lines_before, bytes: bytes_before, metadata_bytes: metadata_before, .. } = self.out;
-        let received_before = self.out.received_bytes;
+        let (received_before, batches_before) = (self.out.received_bytes, self.out.tokens.len());
         let bytes_max = admitted_bytes_max(limits);
         let mut batch_end = bytes_before + BATCH_BYTES_MAX;
         for (index, entry) in stream.entries.iter().enumerate() {
@@ -179,7 +179,7 @@ impl Admission<'_> {
             let checked = match rules.admit(stream, entry, &mut buffers.metadata) {
                 Ok(checked) => checked,
                 Err(fault) => {
-                    let text = || rules.describe(entry, fault);
+                    let text = || rules.describe(entry, origin, fault);
                     self.out.rejections.add_entries(
                         position,
                         fault.reason(),
@@ -220,7 +220,15 @@ impl Admission<'_> {
         self.add_all(labels, &mut buffers.shards);
         let (lines, bytes) = (self.out.lines - lines_before, self.out.received_bytes - received_before);
         let line_bytes = bytes - (self.out.metadata_bytes - metadata_before);
-        self.out.streams.push(AcceptedStream { labels: labels.clone(), undemoted, lines, line_bytes, bytes });
+        self.out.streams.push(AcceptedStream {
+            labels: labels.clone(),
+            undemoted,
+            lines,
+            line_bytes,
+            bytes,
+            batches: batches_before..self.out.tokens.len(),
+            expired: Amount::default(),
+        });
         if is_backlog {
             self.out.backlog_bytes += self.out.bytes - bytes_before;
             self.out.backlog_id = self.out.backlog_id.wrapping_add(labels.hash64() ^ newest.as_nanos().cast_unsigned());
@@ -313,7 +321,7 @@ mod tests {
 
     fn run(streams: Vec<PushStream<'_>>, limits: &Limits) -> Admitted {
         let tenant = TenantId::new("t").expect("valid");
-        let accepted = crate::push::accepted_times(limits, NOW, NOW);
+        let accepted = AcceptedTimes::new(limits, NOW, NOW);
         let context = Context {
             tenant: &tenant,
             limits,

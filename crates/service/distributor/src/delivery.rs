@@ -37,6 +37,13 @@ pub(crate) struct Prepared {
     pub(crate) at_stream_limit: AtStreamLimit,
 }
 
+impl Prepared {
+    /// The number of rows that are already past their retention period.
+    pub(crate) fn expired_lines(&self) -> u64 {
+        self.streams.iter().map(|stream| stream.expired.lines).sum()
+    }
+}
+
 /// The outcome of a push with new streams that the ingesters reject. Its other streams are stored in either case.
 #[derive(Clone, Copy, Default)]
 pub(crate) enum AtStreamLimit {
@@ -99,6 +106,7 @@ impl Delivery {
             }
         }
         // Counted only now, because a push that fails comes again.
+        tally.stored(&streams);
         self.meter.received(&sender.tenant, streams.into_iter().map(|stream| (stream.labels, stream.bytes)));
         Ok(())
     }

@@ -2,11 +2,12 @@
 //!
 //! 1. On the blocking pool, the protocol's decoder parses the body. `age` gives the time by which lines are too old.
 //! 2. The decoder calls the [`Preparer`] in `prepare`. That applies the rules which `tenant_rules` has compiled, admits
-//!    the entries, charges the quota and encodes the rows.
+//!    the entries, charges the quota and encodes the rows. `expiry` counts those that are past their retention period.
 //! 3. [`Delivery`] sends the rows to their replicas and waits for the quorum.
-//! 4. The lines that are not stored enter the record of refusals.
+//! 4. The lines that are not stored, or have expired, enter the record of refusals.
 
 mod age;
+mod expiry;
 mod ingest;
 mod prepare;
 mod tenant_rules;
@@ -24,6 +25,7 @@ use skald_server::Workers;
 use self::age::AgeClock;
 pub use self::age::TimeWitness;
 pub(crate) use self::{
+    expiry::Expiry,
     ingest::{Progress, ingest, ingest_all},
     prepare::Preparer,
     tenant_rules::TenantRules,

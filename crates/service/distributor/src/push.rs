@@ -12,7 +12,7 @@ mod tally;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use skald_http_formats::push::{Allowance, PushBodyError};
+use skald_http_formats::push::{AcceptedTimes, Allowance, PushBodyError};
 use skald_limits::{Limits, RuleAction};
 use skald_model::Timestamp;
 pub(crate) use skald_usage::Reason;
@@ -31,8 +31,9 @@ pub(crate) struct Push {
     pub(crate) sender: Arc<Sender>,
     pub(crate) limits: Arc<Limits>,
     pub(crate) now: Timestamp,
-    /// The oldest and the newest timestamp that the limits accept.
-    pub(crate) accepted: (Timestamp, Timestamp),
+    /// `now`, or an earlier time while the clock is in doubt. It decides the age of lines.
+    pub(crate) trusted: Timestamp,
+    pub(crate) accepted: AcceptedTimes,
     /// Whether the source may deliver the same lines again in other batches.
     pub(crate) is_replayable: bool,
     body: Bytes,
@@ -50,9 +51,9 @@ impl Push {
         body: Bytes,
         memory: Arc<Allowance>,
     ) -> Self {
-        let accepted = accepted_times(&limits, now, trusted);
+        let accepted = AcceptedTimes::new(&limits, now, trusted);
         let tally = Tally::new(body.len() as u64);
-        Self { sender, limits, now, accepted, is_replayable: false, body, memory, tally }
+        Self { sender, limits, now, trusted, accepted, is_replayable: false, body, memory, tally }
     }
 
     /// Takes the body, so that a compressed one is freed after decompression.
@@ -74,13 +75,4 @@ impl Push {
         }
         error
     }
-}
-
-/// Returns the oldest and the newest timestamp that `limits` accept at `now`. Age is judged by the `trusted` time.
-pub(crate) fn accepted_times(limits: &Limits, now: Timestamp, trusted: Timestamp) -> (Timestamp, Timestamp) {
-    let oldest = match limits.reject_old_samples && !limits.reject_old_samples_max_age.is_zero() {
-        true => trusted.saturating_sub(limits.reject_old_samples_max_age.as_nanos()),
-        false => Timestamp::MIN,
-    };
-    (oldest, now.saturating_add(limits.creation_grace_period.as_nanos()))
 }

@@ -10,7 +10,7 @@ mod edited;
 mod trial;
 
 use parking_lot::Mutex;
-use skald_http_formats::push::{Allowance, Origin, PushBody, PushStream};
+use skald_http_formats::push::{AcceptedTimes, Allowance, Origin, PushBody, PushStream};
 use skald_ingestion::{Action, GrowthError, LineId, Repeats, Rule, Throttle, json_field};
 use skald_limits::Limits;
 use skald_model::Timestamp;
@@ -168,8 +168,7 @@ impl Pass<'_> {
             return indexes.collect();
         }
         // The time affects only the checks, which are not run here.
-        let entries =
-            EntryRules::new(self.limits, self.levels.as_ref(), &edited.labels, (Timestamp::MIN, Timestamp::MAX));
+        let entries = EntryRules::new(self.limits, self.levels.as_ref(), &edited.labels, AcceptedTimes::ANY);
         let is_selected = |&index: &usize| {
             let entry = &stream.entries[index];
             rule.selector.matches_line(&entry.line, |name| match entries.field(stream, entry, name) {

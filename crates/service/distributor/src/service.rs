@@ -15,7 +15,7 @@ use skald_wire::api::{ClientFactory, IngesterApi};
 use crate::{
     delivery::{AtStreamLimit, Delivery, Replicator},
     http::{self, Documents, INFLIGHT_PUSHES_MAX, Receiver},
-    pipeline::{Pipeline, Preparer, TenantRules, TimeWitness, ingest},
+    pipeline::{Expiry, Pipeline, Preparer, TenantRules, TimeWitness, ingest},
     push::Sender,
     quota::{CatchUp, Quota, Shares},
     report::{Metrics, Reporter},
@@ -43,6 +43,8 @@ pub struct DistributorParts<'r> {
     pub body_bytes_max: usize,
     /// Fields of Elasticsearch documents that become labels (`distributor.elasticsearch_labels`).
     pub elasticsearch_labels: Vec<String>,
+    /// Whether queries hide lines that are past their retention period (`compactor.retention_enabled`).
+    pub retention_enabled: bool,
     /// Replication factor, used only for the metric of that name.
     pub replication_factor: usize,
     /// Memory budget of the process, which pushes count against.
@@ -85,7 +87,8 @@ impl Distributor {
             parts.healthy_distributors,
             reporter.clone(),
         );
-        let preparer = Preparer::new(rules, quota, Arc::clone(&metrics), reporter.clone());
+        let expiry = parts.retention_enabled.then(Expiry::default);
+        let preparer = Preparer::new(rules, quota, expiry, Arc::clone(&metrics), reporter.clone());
 
         // Ingesters skip a push whose id they have seen. Push numbers follow the clock, so only this random suffix
         // keeps ids unique if the clock is set back or two distributors have the same instance id.

@@ -7,7 +7,6 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use skald_ingestion::Rules;
 use skald_limits::Limits;
 use skald_model::{TenantId, Timestamp};
 
@@ -40,24 +39,29 @@ impl<T: Default> PerTenant<T> {
 
 /// Compiled rules by the address of their limits. Tenants without overrides share their limits, and a reload replaces
 /// them. The weak reference prevents the reuse of the address.
-#[derive(Default)]
-pub(crate) struct RuleCache(Mutex<HashMap<usize, (Weak<Limits>, Arc<Rules>)>>);
+pub(crate) struct PerLimits<T>(Mutex<HashMap<usize, (Weak<Limits>, T)>>);
 
-impl RuleCache {
-    /// Returns the rules of `limits`, and compiles them on first use.
+impl<T> Default for PerLimits<T> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<T: Clone> PerLimits<T> {
+    /// Returns the rules of `limits`, and calls `compile` on first use.
     ///
     /// # Errors
     /// If the rules are invalid, which the configuration has already ruled out.
-    pub(crate) fn get(&self, limits: &Arc<Limits>) -> Result<Arc<Rules>, Vec<String>> {
+    pub(crate) fn get<E>(&self, limits: &Arc<Limits>, compile: impl FnOnce(&Limits) -> Result<T, E>) -> Result<T, E> {
         let key = Arc::as_ptr(limits).addr();
         if let Some((_, rules)) = self.0.lock().get(&key) {
-            return Ok(Arc::clone(rules));
+            return Ok(rules.clone());
         }
         // Compiling without the lock does not delay other tenants.
-        let rules = Arc::new(Rules::compile(&limits.ingestion_rules)?);
+        let rules = compile(limits)?;
         let mut cache = self.0.lock();
         cache.retain(|_, (limits, _)| limits.strong_count() > 0);
-        cache.insert(key, (Arc::downgrade(limits), Arc::clone(&rules)));
+        cache.insert(key, (Arc::downgrade(limits), rules.clone()));
         Ok(rules)
     }
 }
@@ -68,11 +72,12 @@ mod tests {
 
     #[test]
     fn rules_are_compiled_once_for_each_load() {
-        let (cache, limits) = (RuleCache::default(), Arc::default());
-        let rules = cache.get(&limits).unwrap();
-        assert!(Arc::ptr_eq(&rules, &cache.get(&limits).unwrap()));
+        let (cache, limits) = (PerLimits::default(), Arc::default());
+        let get = |limits: &Arc<Limits>| cache.get(limits, |_| Ok::<_, ()>(Arc::new("rules"))).unwrap();
+        let rules = get(&limits);
+        assert!(Arc::ptr_eq(&rules, &get(&limits)));
         drop(limits);
-        assert!(!Arc::ptr_eq(&rules, &cache.get(&Arc::default()).unwrap()));
+        assert!(!Arc::ptr_eq(&rules, &get(&Arc::default())));
         assert_eq!(Arc::strong_count(&rules), 1, "the old rules are still cached");
     }
 

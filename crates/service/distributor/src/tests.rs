@@ -4,6 +4,7 @@ mod catch_up;
 mod demotion;
 mod documents;
 mod elasticsearch;
+mod expiry;
 pub(crate) mod fakes;
 mod journal;
 mod large_batches;
@@ -14,6 +15,7 @@ mod retries;
 mod rules;
 mod shares;
 mod truncation;
+mod units;
 
 use std::{sync::Arc, time::Duration};
 
@@ -50,6 +52,7 @@ struct World {
     clock: Option<Clock>,
     /// The limit on bodies, if it is not 1000 bytes.
     body_bytes_max: Option<usize>,
+    retention_enabled: bool,
 }
 
 impl World {
@@ -72,6 +75,7 @@ impl World {
             remote_timeout: Duration::from_secs(60),
             body_bytes_max: self.body_bytes_max.unwrap_or(1000),
             elasticsearch_labels: skald_config::DistributorConfig::default().elasticsearch_labels,
+            retention_enabled: self.retention_enabled,
             replication_factor: 3,
             memory: Memory::unlimited(),
             clock: self.clock.clone().unwrap_or(Clock::fixed(NOW)),
@@ -239,6 +243,12 @@ fn stream_body(labels: &str, timestamp: i64, entries: &[&str]) -> String {
     };
     json!({ "streams": [{ "stream": object(labels), "values": entries.iter().map(value).collect::<Vec<_>>() }] })
         .to_string()
+}
+
+/// Builds an export of OTLP in JSON with one `record`.
+fn otlp_body(record: &serde_json::Value) -> String {
+    let resource = json!({"attributes": [{"key": "service.name", "value": {"stringValue": "shop"}}]});
+    json!({"resourceLogs": [{"resource": resource, "scopeLogs": [{"logRecords": [record]}]}]}).to_string()
 }
 
 /// Asserts that the metrics have all of `lines`.

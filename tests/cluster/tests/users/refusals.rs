@@ -22,7 +22,7 @@ const DAY_NS: i64 = 86_400_000_000_000;
 /// Lines and pushes by tenant, reason, and whether they are attempts.
 type Counts = BTreeMap<(String, String, bool), (u64, u64)>;
 
-/// A push that each distributor refuses. Its tenant has the name of the reason.
+/// A push that each distributor records. Its tenant has the name of the reason.
 struct Case {
     reason: Reason,
     limits: Value,
@@ -68,8 +68,9 @@ fn cases() -> Vec<Case> {
         ),
         (Reason::MissingEnforcedLabels, json!({"enforced_labels": ["team"]}), at(now()), 400, lines),
         (Reason::LineTooLong, json!({"max_line_size": 5}), at(now()), 400, (1, 0)),
-        (Reason::TooOld, week.clone(), at(now() - 30 * DAY_NS), 400, lines),
-        (Reason::OtherUnit, week, at(now() / 1_000_000), 400, lines),
+        (Reason::TooOld, week, at(now() - 30 * DAY_NS), 400, lines),
+        (Reason::OtherUnit, json!({"reject_old_samples": false}), at(now() / 1_000_000), 400, lines),
+        (Reason::Expired, json!({"retention_period": "1d"}), at(now() - 2 * DAY_NS), 204, lines),
         (Reason::TooFarInFuture, json!({}), at(now() + DAY_NS), 400, lines),
         (Reason::MetadataTooLarge, json!({"max_structured_metadata_size": 2}), with_metadata(), 400, lines),
         (Reason::MetadataTooMany, json!({"max_structured_metadata_entries_count": 1}), with_metadata(), 400, lines),
@@ -129,7 +130,8 @@ async fn recorded(operator: &Caller) -> Result<Counts> {
         let key = (row["tenant"].as_str()?.to_owned(), row["reason"].as_str()?.to_owned(), row["retryable"] == true);
         Some((key, (row["lines"].as_u64()?, row["pushes"].as_u64()?)))
     };
-    report["data"]["rows"].as_array().into_iter().flatten().map(count).collect::<Option<_>>().context(text)
+    let lists = [&report["data"]["rows"], &report["data"]["expired"]["rows"]];
+    lists.into_iter().filter_map(Value::as_array).flatten().map(count).collect::<Option<_>>().context(text)
 }
 
 async fn until_recorded(operator: &Caller, expect: &Counts) -> Result<()> {
@@ -156,6 +158,7 @@ async fn every_reason_is_counted_by_two_distributors_across_restarts() -> Result
     let topology = Topology { queriers: 1, rulers: 0, redis: false, ..Topology::quick() }
         .with("auth.users_file", &users)
         .with("runtime_config.file", &overrides_file.display().to_string())
+        .with("compactor.retention_enabled", "true")
         .with("distributor.max_recv_msg_size", "2000");
     let mut cluster = start_unchanged(topology).await;
     let syslog = format!("{}:1514", own_address());
@@ -286,5 +289,42 @@ async fn a_team_learns_of_its_own_refusals_only() -> Result<()> {
     let text = String::from_utf8_lossy(&output.stdout);
     let is_told = text.contains(r#"app="report""#) && text.contains(Reason::LineTooLong.text());
     ensure!(output.status.success() && is_told && !text.contains("blue"), "{output:?}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lines_past_their_retention_period_are_reported_apart() -> Result<()> {
+    let red = user("red", &["t"], &["query"], &json!({"t": "{team=`red`}"}));
+    let skald =
+        Skald::start(vec![red], &["-compactor.retention_enabled=true", "-limits_config.retention_period=1d"]).await?;
+    let (admin, red) = (skald.as_user("admin", "t"), skald.as_user("red", "t"));
+    let skaldctl = async |arguments: &[&str]| {
+        let mut command = Command::new(Binaries::locate()?.all_in_one().with_file_name("skaldctl"));
+        command.args(arguments).args(["--addr", &skald.url, "--org-id", "t", "--bearer-token", &token("admin")]);
+        let output = command.output().await?;
+        ensure!(output.status.success(), "{output:?}");
+        anyhow::Ok(String::from_utf8([output.stdout, output.stderr].concat())?)
+    };
+    let file = tempfile::NamedTempFile::new()?;
+    let old = jiff::Timestamp::from_nanosecond((now() - 2 * DAY_NS).into())?;
+    std::fs::write(&file, format!("{old} first\n{old} second\n"))?;
+    let pushed = skaldctl(&["push", "--labels", "team=blue", "--parse-time", &file.path().to_string_lossy()]).await?;
+    ensure!(pushed.contains("past their retention period") && pushed.contains("retention hides 2"), "{pushed}");
+
+    until("the lines are recorded", async || Ok(skaldctl(&["refusals"]).await?.contains("blue"))).await?;
+    let listed = skaldctl(&["refusals"]).await?;
+    ensure!(listed.starts_with("No refused or dropped lines.") && listed.contains("Stored, but hidden"), "{listed}");
+    ensure!(skaldctl(&["refusals", "-o", "jsonl"]).await?.contains(Reason::Expired.name()));
+    let (_, status) = admin.get("/status", &[]).await?;
+    ensure!(status.contains("has refused no line") && status.contains(Reason::Expired.name()), "{status}");
+    for (caller, query, is_told) in [
+        (&admin, "{team=`blue`}", true),
+        (&admin, "sum(rate({team=`blue`} |= `first` [1h]))", true),
+        (&admin, "{team=`green`}", false),
+        (&red, "{team=~`.+`}", false),
+    ] {
+        let (_, reasons) = caller.get("/loki/api/v1/search/reasons", &[("query", query)]).await?;
+        ensure!(reasons.contains(r#""kind":"expired""#) == is_told && !reasons.contains("refused"), "{reasons}");
+    }
     Ok(())
 }

@@ -120,6 +120,7 @@ impl Start {
             remote_timeout: Duration::from_secs(1),
             body_bytes_max: 1 << 20,
             elasticsearch_labels: Vec::new(),
+            retention_enabled: true,
             replication_factor: ring.replication_factor,
             memory: Memory::unlimited(),
             clock,

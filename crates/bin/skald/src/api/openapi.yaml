@@ -116,7 +116,7 @@ paths:
       parameters: [{$ref: "#/components/parameters/partialSuccess"}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Push"}}, application/x-protobuf: {}}}
       responses:
-        "204": {description: "All lines are on the disks of a quorum of their ingesters."}
+        "204": {description: "All lines are on the disks of a quorum of their ingesters. Here and with 400, the header `X-Skald-Expired-Lines` counts the stored lines that are already past their retention period, if there are any."}
         "260": {description: "Blocked by `limits_config.block_ingestion_until`. Nothing is stored, and agents drop the lines."}
         "400": {description: "Some or all lines are rejected permanently. The message says how many and why."}
         "413": {description: "The push exceeds `distributor.max_recv_msg_size` or the memory budget, or its lines and their metadata exceed both 128 MiB and the tenant's burst."}
@@ -410,7 +410,7 @@ paths:
       x-roles: [query-frontend]
       x-form: true
       parameters: [{$ref: "#/components/parameters/query"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/noOptimizations"}]
-      responses: {"200": {description: "`data` lists the reasons, each with a `message`, a `kind` (`no_lines`, `no_field`, `no_value`, `no_match` or `refused`) and the `field`, if it is about one. `timestamp` is that of a line outside the range. If a similar query finds lines, `suggestion` has that `query`, and its plain `search` if it has no further stages.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      responses: {"200": {description: "`data` lists the reasons, each with a `message`, a `kind` (`no_lines`, `no_field`, `no_value`, `no_match`, `refused` or `expired`) and the `field`, if it is about one. `timestamp` is that of a line outside the range. If a similar query finds lines, `suggestion` has that `query`, and its plain `search` if it has no further stages.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"} | search "stauts:500"'}, status: 200}]
   /loki/api/v1/query:
     x-needs: query
@@ -608,7 +608,7 @@ paths:
       x-roles: [query-frontend]
       x-form: true
       parameters: [{$ref: "#/components/parameters/selector"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/largest"}]
-      responses: {"200": {description: "`reasons`, each with its `reason`, a `message` with the remedy, `lines`, `bytes`, and `pushes` whose lines were not read. With `retryable`, these count attempts. `rows` have the same by `tenant`, `labels` and `rule`, with `hours` as `[start, lines, pushes, bytes]`; further rows are `omitted`. `unattributed` is like `reasons`, for refusals that lack the labels which the selector tests.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      responses: {"200": {description: "`reasons`, each with its `reason`, a `message` with the remedy, `lines`, `bytes`, and `pushes` whose lines were not read. With `retryable`, these count attempts. `rows` have the same by `tenant`, `labels` and `rule`, with `hours` as `[start, lines, pushes, bytes]`; further rows are `omitted`. `unattributed` is like `reasons`, for refusals that lack the labels which the selector tests. `expired`, if present, has the sums, `rows` and `omitted` of lines that were stored, but were already past their retention period; no other field counts them.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"}', since: 24h}, status: 200}]
   /loki/api/v1/usage:
     x-needs: query

@@ -53,6 +53,7 @@ pub(super) async fn get_or_start(process: &mut Process) -> Result<Arc<Distributo
             remote_timeout: INGESTER_TIMEOUT,
             body_bytes_max: shared.config.distributor.max_recv_msg_size.as_usize(),
             elasticsearch_labels: shared.config.distributor.elasticsearch_labels.clone(),
+            retention_enabled: shared.config.compactor.retention_enabled,
             replication_factor: shared.ring.replication_factor,
             memory: shared.memory.clone(),
             workers: shared.workers.clone(),

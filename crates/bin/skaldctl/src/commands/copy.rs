@@ -32,7 +32,7 @@ use crate::{
     error::Usage,
     notes,
     progress::Progress,
-    pushing::{self, Outcome},
+    pushing::{self, Expired, Outcome},
     session::Session,
     table::counted,
     time::{Range, rfc3339_nanos},
@@ -189,9 +189,10 @@ impl Copy<'_> {
         // A range that the source refuses leaves no state behind.
         let mut next = reader.page().await.context("the source")?;
         state.save(&self.args.state)?;
+        let mut expired = Expired::default();
         while let Some(page) = next {
             let before = state.bytes;
-            self.send(page, state).await.context("the target").with_context(|| stopped(state))?;
+            self.send(page, state, &mut expired).await.context("the target").with_context(|| stopped(state))?;
             state.save(&self.args.state)?;
 
             let share_left =
@@ -205,7 +206,7 @@ impl Copy<'_> {
     }
 
     /// Sends the lines of `page`, and counts them and all faults in `state`.
-    async fn send(&self, page: Page, state: &mut State) -> anyhow::Result<()> {
+    async fn send(&self, page: Page, state: &mut State, expired: &mut Expired) -> anyhow::Result<()> {
         state.has_gaps |= page.has_gaps;
         for (labels, timestamp) in &page.changed {
             let time = self.time(*timestamp);
@@ -219,7 +220,12 @@ impl Copy<'_> {
             let body = pushing::encode(&batch.request)?;
             let lines = batch.request.streams.iter().map(|stream| stream.entries.len() as u64).sum::<u64>();
             let note = |text: &str| self.progress.suspend(|| self.session.notes.print(text));
-            match pushing::send(self.target.streams.client, body, LIMITED_TRIES_MAX, note).await? {
+            let (outcome, expired_lines) =
+                pushing::send(self.target.streams.client, body, LIMITED_TRIES_MAX, note).await?;
+            if let Some(warning) = expired.add(expired_lines) {
+                self.print(&format!("warning: {warning}"));
+            }
+            match outcome {
                 Outcome::Stored => (state.lines, state.bytes) = (state.lines + lines, state.bytes + batch.line_bytes),
                 Outcome::Rejected(error) => {
                     state.refused_lines += lines;

@@ -277,7 +277,7 @@ impl<'a> Push<'a> {
                 if is_warning { self.pusher.warn(&line) } else { self.pusher.note(&line) }
             }
             let link =
-                self.streams.link(self.session.client.page_url(), tenant).filter(|_| !self.pusher.was_all_refused());
+                self.streams.link(self.session.client.page_url(), tenant).filter(|_| !self.pusher.shows_nothing());
             let outcome = self.pusher.finish(self.streams.files());
             if let Some(link) = link {
                 self.session.notes.print(&format!("see them at {link}"));

@@ -2,14 +2,15 @@
 
 use std::{os::unix::process::ExitStatusExt, process::Stdio};
 
+use axum::{Router, http::StatusCode};
 use prost::Message;
-use skald_http_formats::logproto::PushRequest;
+use skald_http_formats::{EXPIRED_LINES, logproto::PushRequest};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
     process::Command,
 };
 
-use crate::support::{Received, Server, finish};
+use crate::support::{Received, Server, command, finish, serve};
 
 fn lines(received: &[Received]) -> Vec<Vec<String>> {
     let of = |received: &Received| {
@@ -35,6 +36,24 @@ async fn files_and_stdin_arrive_in_order() {
     assert_eq!(received[0].uri, "/loki/api/v1/push");
     assert_eq!(received[0].headers["content-type"], "application/x-protobuf");
     assert_eq!(received[0].headers["content-encoding"], "snappy");
+}
+
+#[tokio::test]
+async fn lines_past_their_retention_period_are_told_and_fail_nothing() {
+    for (status, options, code, end) in [
+        (StatusCode::NO_CONTENT, &[][..], 0, "in 1 request, of which retention hides 2\n"),
+        (StatusCode::NO_CONTENT, &["--quiet"], 0, "retention_stream\n"),
+        (StatusCode::BAD_REQUEST, &[], 1, "were refused\n"),
+    ] {
+        let addr = serve(Router::new().fallback(move || async move { (status, [(EXPIRED_LINES, "2")]) })).await;
+        let mut push = command(&["push", "--addr", &addr, "--labels", "app=shop"]);
+        push.args(options);
+        let run = finish(push, b"1\n2\n3\n").await;
+        assert_eq!(run.code, Some(code), "{}", run.stderr);
+        let is_warned =
+            run.stderr.starts_with("warning: lines are stored, but are already past their retention period");
+        assert!(is_warned && run.stderr.ends_with(end), "{}", run.stderr);
+    }
 }
 
 /// Signals a push whose input stays open. Returns the signal that ended it, and the lines that it sent.

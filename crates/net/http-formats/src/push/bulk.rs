@@ -18,7 +18,7 @@ use std::{borrow::Cow, collections::HashMap};
 use skald_model::Timestamp;
 
 use super::{
-    Allowance, Origin, Pair, PushBody, PushBodyError, PushEntry, PushStream, STREAM_BYTES, json_len,
+    AcceptedTimes, Allowance, Origin, Pair, PushBody, PushBodyError, PushEntry, PushStream, STREAM_BYTES, json_len,
     names::name_labels,
     pair_bytes,
     reader::{Kind, Reader},
@@ -45,8 +45,8 @@ pub struct BulkOptions<'a> {
     pub index: &'a str,
     /// The fields that become the line, the timestamp and labels.
     pub mapping: &'a DocumentMapping,
-    /// The oldest and the newest timestamp that the tenant accepts.
-    pub accepted: (Timestamp, Timestamp),
+    /// The timestamps that the tenant accepts.
+    pub accepted: AcceptedTimes,
     /// Timestamp of documents without one.
     pub now: Timestamp,
 }

@@ -5,7 +5,7 @@ use skald_limits::Limits;
 use skald_memory::{Memory, Owner, Part, Shortage};
 use skald_model::{Timestamp, varint};
 
-use super::{Allowance, Bulk, BulkOptions, Payload, PayloadLimits, PushApi, PushBodyError};
+use super::{AcceptedTimes, Allowance, Bulk, BulkOptions, Payload, PayloadLimits, PushApi, PushBodyError};
 
 /// Bytes that one push may reserve.
 const SHARE_BYTES: u64 = 1 << 20;
@@ -102,8 +102,7 @@ fn protobuf() {
 #[test]
 fn bulk() {
     let mapping = super::DocumentMapping::default();
-    let options =
-        BulkOptions { index: "i", mapping: &mapping, accepted: (Timestamp::MIN, Timestamp::MAX), now: Timestamp(1) };
+    let options = BulkOptions { index: "i", mapping: &mapping, accepted: AcceptedTimes::ANY, now: Timestamp(1) };
     for pattern in ["<{\"index\":{}}\n{}\n>", "<{\"delete\":{}}\n>", "{\"index\":{}}\n{<\"a\":1,>\"message\":1}"] {
         check(pattern, |count| expand(pattern, count), |body, memory| Bulk::parse(&body, options, memory).map(drop));
     }

@@ -16,6 +16,11 @@ pub trait Records: Send + Sync + 'static {
         false
     }
 
+    /// Whether the timestamps come straight from a clock, so that one in 1970 shows an unset clock and never a wrong unit.
+    fn has_certain_unit(&self) -> bool {
+        false
+    }
+
     /// Decodes the records and calls `consume` once with their streams. Undecodable records are counted in
     /// [`PushBody::unread`]. Runs on the blocking pool.
     ///

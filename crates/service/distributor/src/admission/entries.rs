@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use skald_http_formats::push::{PushEntry, PushStream, stored_name};
+use skald_http_formats::push::{AcceptedTimes, Origin, PushEntry, PushStream, TimeFault, stored_name};
 use skald_ingestion::displaced_name;
 use skald_limits::Limits;
 use skald_model::{DETECTED_LEVEL, Labels, Timestamp};
@@ -13,8 +13,7 @@ use crate::push::{Reason, excerpt};
 /// Checks for the entries of one stream.
 pub(crate) struct EntryRules<'l> {
     limits: &'l Limits,
-    oldest: Timestamp,
-    newest: Timestamp,
+    accepted: AcceptedTimes,
     levels: Option<&'l LevelDetector<'l>>,
     /// Level from the stream's labels. If it is a word, lines are not inspected.
     stream_level: Option<Stated<'l>>,
@@ -33,16 +32,15 @@ pub(crate) struct Checked<'a, 'r> {
 }
 
 impl<'l> EntryRules<'l> {
-    /// Creates the checks for entries of the stream `labels` with the oldest and newest accepted time. `levels` is
-    /// `None` if the tenant has level detection off.
+    /// Creates the checks for entries of the stream `labels`. `levels` is `None` if the tenant has level detection off.
     pub(crate) fn new(
         limits: &'l Limits,
         levels: Option<&'l LevelDetector<'l>>,
         labels: &'l Labels,
-        (oldest, newest): (Timestamp, Timestamp),
+        accepted: AcceptedTimes,
     ) -> Self {
         let stream_level = levels.and_then(|d| d.of_pairs(labels.iter()));
-        Self { limits, oldest, newest, levels, stream_level, labels }
+        Self { limits, accepted, levels, stream_level, labels }
     }
 
     /// Checks `entry` and fills `metadata` with its pairs.
@@ -55,12 +53,7 @@ impl<'l> EntryRules<'l> {
         entry: &'a PushEntry<'a>,
         metadata: &mut Metadata<'a>,
     ) -> Result<Checked<'a, 'l>, Fault> {
-        if entry.timestamp < self.oldest {
-            return Err(other_unit(entry.timestamp, self.newest).map_or(Fault::TooOld, Fault::OtherUnit));
-        }
-        if entry.timestamp > self.newest {
-            return Err(Fault::TooNew);
-        }
+        self.accepted.check(entry.timestamp).map_err(Fault::Time)?;
         let line = stored_line(&entry.line, self.limits).ok_or(Fault::LineTooLong)?;
         metadata.clear();
         if entry.metadata_len() > 0 {
@@ -137,27 +130,33 @@ impl<'l> EntryRules<'l> {
     }
 
     /// Error text for the client, with the value, the limit and the name of its setting.
-    pub(crate) fn describe(&self, entry: &PushEntry<'_>, fault: Fault) -> String {
+    pub(crate) fn describe(&self, entry: &PushEntry<'_>, origin: Origin, fault: Fault) -> String {
         let (stream, limits) = (excerpt::labels(self.labels), self.limits);
         let at = rfc3339(entry.timestamp);
         match fault {
-            Fault::TooOld | Fault::OtherUnit(_) => {
-                let oldest = rfc3339(self.oldest);
-                let why = match fault {
-                    // The setting is not mentioned, because changing it would not help.
-                    Fault::OtherUnit(unit) => format!("it seems to be in {unit}, and must be in nanoseconds"),
-                    _ if entry.timestamp < YEAR_1971 => "nanoseconds since 1970 are expected".to_owned(),
-                    _ => format!("see limits_config.reject_old_samples_max_age: {}", limits.reject_old_samples_max_age),
-                };
-                format!(
-                    "entry for stream '{stream}' has timestamp too old: {at}, oldest acceptable timestamp is: {oldest} ({why})"
-                )
-            }
-            Fault::TooNew => {
-                let (newest, grace) = (rfc3339(self.newest), limits.creation_grace_period);
+            Fault::Time(TimeFault::TooNew) => {
+                let (newest, grace) = (rfc3339(self.accepted.newest), limits.creation_grace_period);
                 format!(
                     "entry for stream '{stream}' has timestamp too new: {at}, newest acceptable timestamp is: {newest} (see limits_config.creation_grace_period: {grace})"
                 )
+            }
+            Fault::Time(fault) => {
+                let why = match fault {
+                    // A document may have any unit, so the sender has converted the time wrongly.
+                    TimeFault::OtherUnit(_) if origin == Origin::Documents => {
+                        "it seems to be converted from the wrong unit, such as seconds taken for milliseconds"
+                            .to_owned()
+                    }
+                    // The setting is not mentioned, because changing it would not help.
+                    TimeFault::OtherUnit(unit) => format!("it seems to be in {unit}, and must be in nanoseconds"),
+                    _ if entry.timestamp < AcceptedTimes::YEAR_1971 => "nanoseconds since 1970 are expected".to_owned(),
+                    _ => format!("see limits_config.reject_old_samples_max_age: {}", limits.reject_old_samples_max_age),
+                };
+                let limit = match entry.timestamp < self.accepted.oldest {
+                    true => format!(", oldest acceptable timestamp is: {}", rfc3339(self.accepted.oldest)),
+                    false => String::new(),
+                };
+                format!("entry for stream '{stream}' has timestamp too old: {at}{limit} ({why})")
             }
             Fault::LineTooLong => {
                 let (max, len) = (limits.max_line_size.as_usize(), entry.line.len());
@@ -186,16 +185,10 @@ fn pushed<'a>(stream: &'a PushStream<'a>, entry: &PushEntry<'a>) -> impl Iterato
     stream.metadata_of(entry).map(|(name, value)| (&**name, &**value))
 }
 
-/// Earliest plausible timestamp. An earlier one is a mistake in the number.
-const YEAR_1971: Timestamp = Timestamp(365 * 24 * 3600 * 1_000_000_000);
-
 /// The check that an entry failed. Kept small, because a push may have a million of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
-    TooOld,
-    /// Too old, because the timestamp is in this unit instead of nanoseconds.
-    OtherUnit(&'static str),
-    TooNew,
+    Time(TimeFault),
     LineTooLong,
     /// Too many metadata pairs, with their number.
     MetadataTooMany(usize),
@@ -206,9 +199,9 @@ pub(crate) enum Fault {
 impl Fault {
     pub(crate) fn reason(self) -> Reason {
         match self {
-            Self::TooOld => Reason::TooOld,
-            Self::OtherUnit(_) => Reason::OtherUnit,
-            Self::TooNew => Reason::TooFarInFuture,
+            Self::Time(TimeFault::TooOld) => Reason::TooOld,
+            Self::Time(TimeFault::OtherUnit(_)) => Reason::OtherUnit,
+            Self::Time(TimeFault::TooNew) => Reason::TooFarInFuture,
             Self::LineTooLong => Reason::LineTooLong,
             Self::MetadataTooMany(_) => Reason::MetadataTooMany,
             Self::MetadataTooLarge(_) => Reason::MetadataTooLarge,
@@ -253,11 +246,6 @@ pub(crate) fn cut_at_character(line: &[u8], max: usize) -> &[u8] {
     &line[..end]
 }
 
-/// Guesses the intended unit of a timestamp in 1970.
-fn other_unit(timestamp: Timestamp, now: Timestamp) -> Option<&'static str> {
-    skald_http_formats::params::other_unit(timestamp.as_nanos(), now.as_nanos())
-}
-
 /// Formats a timestamp as RFC 3339 in UTC, in whole seconds.
 fn rfc3339(timestamp: Timestamp) -> String {
     let seconds = timestamp.as_nanos().div_euclid(1_000_000_000);
@@ -294,31 +282,20 @@ mod tests {
         let metadata = pairs.iter().map(|&(n, v)| (Cow::Borrowed(n), Cow::Borrowed(v))).collect();
         let stream = PushStream { metadata, ..PushStream::default() };
         let mut out = Vec::new();
-        let levels = LevelDetector::of_tenant(limits, skald_http_formats::push::Origin::Lines);
-        let rules = EntryRules::new(limits, levels.as_ref(), &labels, crate::push::accepted_times(limits, NOW, NOW));
+        let levels = LevelDetector::of_tenant(limits, Origin::Lines);
+        let rules = EntryRules::new(limits, levels.as_ref(), &labels, AcceptedTimes::new(limits, NOW, NOW));
         match rules.admit(&stream, &entry, &mut out) {
             Ok(checked) => {
                 let mut pairs: Vec<_> = out.iter().map(|(n, v)| format!("{n}={v}")).collect();
                 pairs.extend(checked.level.map(|level| format!("{DETECTED_LEVEL}={level}")));
                 format!("{} {}", String::from_utf8_lossy(checked.line), pairs.join(","))
             }
-            Err(fault) => rules.describe(&entry, fault),
+            Err(fault) => rules.describe(&entry, Origin::Lines, fault),
         }
     }
 
     #[test]
     fn a_wrong_unit_is_named() {
-        for (nanos, expect) in [
-            (1_650_000_000, Some("seconds")),
-            (1_650_000_000_123, Some("milliseconds")),
-            (1_650_000_000_123_456, Some("microseconds")),
-            (1_650_000_000_123_456_789, None),
-            (0, None),
-            (-5, None),
-            (1, None),
-        ] {
-            assert_eq!(other_unit(Timestamp(nanos), NOW), expect, "{nanos}");
-        }
         let seconds = (NOW.as_nanos() / 1_000_000_000 - NOW.as_nanos()) / 1_000_000_000;
         let text = outcome(&limits(), seconds, "x", &[]);
         assert!(text.ends_with("(it seems to be in seconds, and must be in nanoseconds)"), "{text}");

@@ -19,13 +19,16 @@ pub(crate) struct Decoder {
     pub(crate) allows_partial_success: bool,
 }
 
+/// What the client is told of a push.
+pub(crate) struct Receipt {
+    pub(crate) outcome: Result<(), PushError>,
+    /// The number of stored lines that are already past their retention period.
+    pub(crate) expired_lines: u64,
+}
+
 impl Decoder {
-    /// Returns the rows to store, and the outcome that the client gets once they are stored.
-    pub(crate) fn decode(
-        &self,
-        preparer: &Preparer,
-        push: &mut Push,
-    ) -> Result<(Prepared, Result<(), PushError>), PushError> {
+    /// Returns the rows to store, and the receipt that the client gets once they are stored.
+    pub(crate) fn decode(&self, preparer: &Preparer, push: &mut Push) -> Result<(Prepared, Receipt), PushError> {
         let body = push.take_body();
         let bounds = PayloadLimits { body_bytes_max: self.body_bytes_max, decompressed_bytes_max: self.body_bytes_max };
         let payload = Payload::open(self.api, &self.content_type, &self.content_encoding, body, bounds, &push.memory)?;
@@ -33,7 +36,8 @@ impl Decoder {
         let (prepared, rejections) = preparer.prepare(push, &body)?;
         let is_success = self.allows_partial_success && partial_success::covers(&rejections);
         let outcome = if is_success { Ok(()) } else { outcome(&prepared, &rejections) };
-        Ok((prepared, outcome))
+        let expired_lines = prepared.expired_lines();
+        Ok((prepared, Receipt { outcome, expired_lines }))
     }
 }
 

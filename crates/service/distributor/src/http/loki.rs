@@ -10,12 +10,15 @@ use axum::{
     response::{IntoResponse, Response},
     routing::post,
 };
-use skald_http_formats::push::{OtlpEncoding, PushApi, PushBodyError};
+use skald_http_formats::{
+    EXPIRED_LINES,
+    push::{OtlpEncoding, PushApi, PushBodyError},
+};
 use skald_model::ErrorCode;
 use skald_server::ApiError;
 
 use super::{
-    decode::Decoder,
+    decode::{Decoder, Receipt},
     partial_success,
     receive::{Receiver, text},
 };
@@ -38,38 +41,24 @@ pub(crate) fn router(receiver: Arc<Receiver>) -> Router {
         .with_state(receiver)
 }
 
-async fn push_v1(
-    state: State<Arc<Receiver>>,
-    sender: Sender,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<StatusCode, ApiError> {
+async fn push_v1(state: State<Arc<Receiver>>, sender: Sender, headers: HeaderMap, body: Body) -> Response {
     respond(state.0, PushApi::V1, sender, &headers, body).await
 }
 
-async fn push_legacy(
-    state: State<Arc<Receiver>>,
-    sender: Sender,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<StatusCode, ApiError> {
+async fn push_legacy(state: State<Arc<Receiver>>, sender: Sender, headers: HeaderMap, body: Body) -> Response {
     respond(state.0, PushApi::Legacy, sender, &headers, body).await
 }
 
 /// Handles a push with Loki's statuses, adjusted for clients that would misinterpret them.
-async fn respond(
-    receiver: Arc<Receiver>,
-    api: PushApi,
-    sender: Sender,
-    headers: &HeaderMap,
-    body: Body,
-) -> Result<StatusCode, ApiError> {
+async fn respond(receiver: Arc<Receiver>, api: PushApi, sender: Sender, headers: &HeaderMap, body: Body) -> Response {
     let is_fluent_bit = sender.user_agent.starts_with(FLUENT_BIT);
-    match push(receiver, api, sender, headers, body).await {
+    let Receipt { outcome, expired_lines } = push(receiver, api, sender, headers, body).await;
+    let status = match outcome {
         Ok(()) => Ok(StatusCode::NO_CONTENT),
         Err(error) if is_fluent_bit => Err(for_fluent_bit(error.into())),
         Err(error) => Err(error.into()),
-    }
+    };
+    ((expired_lines > 0).then(|| [(EXPIRED_LINES, expired_lines.to_string())]), status).into_response()
 }
 
 /// Maps every permanent error to 400. Fluent Bit drops a batch only after a 400. It retries after any other error, and
@@ -81,7 +70,7 @@ fn for_fluent_bit(error: ApiError) -> ApiError {
 
 async fn push_otlp(state: State<Arc<Receiver>>, sender: Sender, headers: HeaderMap, body: Body) -> Response {
     let encoding = OtlpEncoding::of(&text(&headers, header::CONTENT_TYPE));
-    otlp_response(push(state.0, PushApi::Otlp, sender, &headers, body).await, encoding)
+    otlp_response(push(state.0, PushApi::Otlp, sender, &headers, body).await.outcome, encoding)
 }
 
 /// Builds the response that the OTLP specification requires. Loki differs: it sends 204 without a body, which some
@@ -120,7 +109,7 @@ pub(crate) async fn push(
     sender: Sender,
     headers: &HeaderMap,
     body: Body,
-) -> Result<(), PushError> {
+) -> Receipt {
     let content_type = text(headers, header::CONTENT_TYPE);
     let content_encoding = match api {
         PushApi::OtlpGrpc => text(headers, HeaderName::from_static("grpc-encoding")),
@@ -135,7 +124,8 @@ pub(crate) async fn push(
         body_bytes_max: receiver.body_bytes_max,
         allows_partial_success,
     };
-    receiver.receive(sender, headers, body, move |preparer, push| decoder.decode(preparer, push)).await?
+    let received = receiver.receive(sender, headers, body, move |preparer, push| decoder.decode(preparer, push)).await;
+    received.unwrap_or_else(|error| Receipt { outcome: Err(error), expired_lines: 0 })
 }
 
 impl From<PushError> for ApiError {

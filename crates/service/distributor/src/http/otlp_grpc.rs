@@ -43,7 +43,7 @@ async fn export(
             .record(&sender.tenant, (Refusal::new(Reason::UnreadableBody), Amount::of_push(0)));
         return Err(ApiError::push(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
     }
-    let message = match push(receiver, PushApi::OtlpGrpc, sender, &headers, body).await {
+    let message = match push(receiver, PushApi::OtlpGrpc, sender, &headers, body).await.outcome {
         Ok(()) => OtlpEncoding::Protobuf.success(),
         // For a blocked tenant too, the exporter should drop the lines and carry on.
         Err(PushError::Rejected(rejection @ RejectedLines { partial: true, .. }) | PushError::Blocked(rejection)) => {

@@ -90,6 +90,9 @@ fn decode(preparer: &Preparer, push: &mut Push, records: &dyn Records) -> Result
     push.tally.retry = Retry::Parts;
     push.memory.reserve(2 * records.bytes())?;
     push.is_replayable = records.is_replayable();
+    if records.has_certain_unit() {
+        push.accepted = push.accepted.with_certain_unit();
+    }
     let mut result = Ok((Prepared::default(), Rejections::default()));
     records.decode(&push.limits, push.now, &push.memory, &mut |body| result = preparer.prepare(push, body));
     push.memory.check()?;

@@ -8,7 +8,7 @@ use skald_ingestion::{Cardinality, Rule};
 use skald_limits::{Limits, RuleAction};
 use skald_usage::{Amount, Refusal};
 
-use super::tenant_rules::TenantRules;
+use super::{expiry::Expiry, tenant_rules::TenantRules};
 use crate::{
     admission::{self, Context, Numbering, StreamRates, Truncation, footprint},
     delivery::Prepared,
@@ -26,18 +26,27 @@ pub(crate) struct Preparer {
     cardinalities: PerTenant<Cardinality>,
     quota: Quota,
     numbering: Numbering,
+    /// `None` while retention is disabled.
+    expiry: Option<Expiry>,
     metrics: Arc<Metrics>,
     reporter: Reporter,
 }
 
 impl Preparer {
-    pub(crate) fn new(rules: TenantRules, quota: Quota, metrics: Arc<Metrics>, reporter: Reporter) -> Self {
+    pub(crate) fn new(
+        rules: TenantRules,
+        quota: Quota,
+        expiry: Option<Expiry>,
+        metrics: Arc<Metrics>,
+        reporter: Reporter,
+    ) -> Self {
         Self {
             rules,
             stream_rates: StreamRates::default(),
             cardinalities: PerTenant::default(),
             quota,
             numbering: Numbering::default(),
+            expiry,
             metrics,
             reporter,
         }
@@ -103,8 +112,11 @@ impl Preparer {
         if admitted.is_empty() {
             return Ok((Prepared::default(), rejections));
         }
-        let streams = std::mem::take(&mut admitted.streams);
+        let mut streams = std::mem::take(&mut admitted.streams);
         let (number, batches) = admitted.encode(&self.numbering, push.now);
+        if let Some(expiry) = &self.expiry {
+            expiry.count(push, &batches, &mut streams);
+        }
         Ok((Prepared { number, batches, streams, ticket, ..Prepared::default() }, rejections))
     }
 

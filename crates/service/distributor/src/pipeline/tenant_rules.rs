@@ -10,12 +10,12 @@ use crate::{
     push::{Push, PushError, Reason},
     report::Reporter,
     rules::{self, RuleOutput},
-    tenants::{PerTenant, RuleCache},
+    tenants::{PerLimits, PerTenant},
 };
 
 /// Compiled rules and their throttles.
 pub(crate) struct TenantRules {
-    compiled: RuleCache,
+    compiled: PerLimits<Arc<Rules>>,
     throttles: PerTenant<Throttle>,
     /// Limit on the bytes that replacements add to one push.
     growth_bytes_max: usize,
@@ -24,7 +24,7 @@ pub(crate) struct TenantRules {
 
 impl TenantRules {
     pub(crate) fn new(growth_bytes_max: usize, reporter: Reporter) -> Self {
-        Self { compiled: RuleCache::default(), throttles: PerTenant::default(), growth_bytes_max, reporter }
+        Self { compiled: PerLimits::default(), throttles: PerTenant::default(), growth_bytes_max, reporter }
     }
 
     /// Returns the rules of the push's tenant, or `None` if it has none.
@@ -32,8 +32,9 @@ impl TenantRules {
         if push.limits.ingestion_rules.is_empty() {
             return Ok(None);
         }
+        let rules = self.compiled.get(&push.limits, |limits| Rules::compile(&limits.ingestion_rules).map(Arc::new));
         // Going on without the rules could store secrets.
-        self.compiled.get(&push.limits).map(Some).map_err(|problems| PushError::Unavailable(problems.join("\n")))
+        rules.map(Some).map_err(|problems| PushError::Unavailable(problems.join("\n")))
     }
 
     /// Applies `rules` to `body`, and reserves memory for the result.

@@ -1,7 +1,9 @@
 //! Runs ingestion rules on sample lines, without a server.
 
 use parking_lot::Mutex;
-use skald_http_formats::push::{Allowance, Bulk, BulkOptions, DocumentMapping, PushBody, PushEntry, PushStream};
+use skald_http_formats::push::{
+    AcceptedTimes, Allowance, Bulk, BulkOptions, DocumentMapping, PushBody, PushEntry, PushStream,
+};
 use skald_ingestion::{Rules, Throttle, with_service_name};
 use skald_limits::Limits;
 use skald_model::{Labels, LabelsBuilder, Timestamp};
@@ -76,7 +78,7 @@ impl Trial {
         now: Timestamp,
     ) -> Result<TrialOutcome, String> {
         let index = labels.get("index").unwrap_or("sample");
-        let options = BulkOptions { index, mapping, accepted: (Timestamp::MIN, Timestamp::MAX), now };
+        let options = BulkOptions { index, mapping, accepted: AcceptedTimes::ANY, now };
         let bulk =
             Bulk::parse_single(source, "", options, Allowance::unlimited()).map_err(|error| error.to_string())?;
         bulk.items[0].entry.clone()?;

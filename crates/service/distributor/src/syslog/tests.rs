@@ -78,6 +78,7 @@ impl World {
             remote_timeout: Duration::from_secs(60),
             body_bytes_max: 1000,
             elasticsearch_labels: Vec::new(),
+            retention_enabled: false,
             replication_factor: 3,
             memory: Memory::unlimited(),
             clock: Clock::new(move || START + started.elapsed().as_nanos() as i64),

@@ -6,12 +6,15 @@ use skald_usage::{RefusalReport, Selection};
 use super::{Behaviour, NOW, World, body, limits, push, push_to, stream_body};
 use crate::Distributor;
 
-/// Returns the sorted rows of the tenant.
-fn recorded(distributor: &Distributor) -> Vec<String> {
+/// Returns the sorted rows of the tenant, with those of expired lines.
+pub(super) fn recorded(distributor: &Distributor) -> Vec<String> {
     let mut report = RefusalReport::new(0..1, Some([(TenantId::new("t").unwrap(), Selection::default())].into()));
     assert!(report.add_day(0, &distributor.refusals().take().encode()));
-    let rows = report.finish(100).rows.into_iter().map(|row| {
-        let (labels, fate) = (Labels::from_pairs(&row.labels), if row.retryable { "retry" } else { "lost" });
+    let report = report.finish(100);
+    let refused = report.rows.into_iter().map(|row| (if row.retryable { "retry" } else { "lost" }, row));
+    let expired = report.expired.into_iter().flat_map(|expired| expired.rows).map(|row| ("stored", row));
+    let rows = refused.chain(expired).map(|(fate, row)| {
+        let labels = Labels::from_pairs(&row.labels);
         format!("{labels} {}:{} {fate} {}, {} B", row.reason, row.rule, row.amount, row.amount.bytes)
     });
     let mut rows: Vec<_> = rows.collect();

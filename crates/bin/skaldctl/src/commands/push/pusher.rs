@@ -10,7 +10,7 @@ use super::batch::{Batch, Batcher};
 use crate::{
     client::ServerError,
     notes,
-    pushing::{self, Outcome, TRIES_MAX},
+    pushing::{self, Expired, Outcome, TRIES_MAX},
     session::Session,
     table::{self, counted},
 };
@@ -47,6 +47,7 @@ struct Sent {
     rejected: u64,
     /// The rejected requests of which the server says that it stored no line.
     void: u64,
+    expired: Expired,
 }
 
 pub(super) struct Pusher<'a> {
@@ -99,7 +100,11 @@ impl<'a> Pusher<'a> {
 
     async fn push(&mut self, batch: Batch) -> anyhow::Result<()> {
         let sending = pushing::send(&self.session.client, batch.snappy()?, TRIES_MAX, |text| self.print(text));
-        match sending.await.map_err(|error| self.stopped_by(error))? {
+        let (outcome, expired_lines) = sending.await.map_err(|error| self.stopped_by(error))?;
+        if let Some(warning) = self.sent.expired.add(expired_lines) {
+            self.warn(warning);
+        }
+        match outcome {
             Outcome::Stored => {}
             Outcome::Rejected(error) => {
                 self.sent.rejected += 1;
@@ -145,7 +150,12 @@ impl<'a> Pusher<'a> {
         self.progress.set_position(self.read_bytes);
     }
 
-    pub(super) fn was_all_refused(&self) -> bool {
+    /// Returns true if queries will find none of the lines.
+    pub(super) fn shows_nothing(&self) -> bool {
+        self.was_all_refused() || (1..=self.sent.expired.count()).contains(&self.sent.entries)
+    }
+
+    fn was_all_refused(&self) -> bool {
         self.sent.requests > 0 && self.sent.void == self.sent.requests
     }
 
@@ -167,6 +177,9 @@ impl<'a> Pusher<'a> {
         text += &if files == 0 { format!(" in {requests}") } else { format!(" of {}", counted(files, "file")) };
         if entries < lines {
             text += &format!(", joined into {}", counted(entries, "entry"));
+        }
+        if let expired @ 1.. = self.sent.expired.count() {
+            text += &format!(", of which retention hides {expired}");
         }
         self.session.notes.print(&text);
         ensure!(rejected == 0, "lines of {rejected} of {requests} were refused");

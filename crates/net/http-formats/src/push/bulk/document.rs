@@ -156,14 +156,13 @@ impl<'a> Fields<'a> {
         let named = if is_stated { time_fields } else { header_time_fields };
         let mut names = named.iter().map(String::as_str).chain((!is_stated).then_some(VICTORIA_TIME));
         let position = names.find_map(|name| self.position(name))?;
-        let (oldest, newest) = options.accepted;
         let timestamp = match &*self.0[position].1 {
             "0" | "" => options.now,
             // A field that a parameter names must be readable, which `take_time` checks.
             _ if is_stated => return None,
             text => {
                 let time = of_value(text, Some(&TimeZone::UTC), options.now).or_else(|| date(text));
-                time.filter(|time| (oldest..newest).contains(time))?
+                time.filter(|time| options.accepted.check(*time).is_ok())?
             }
         };
         self.0.remove(position);
@@ -184,9 +183,8 @@ impl<'a> Fields<'a> {
                 .ok_or_else(invalid);
         }
         // These names have no agreed meaning. A duration, a date of birth or a deadline stays metadata.
-        let (oldest, newest) = options.accepted;
         let value_of = |field: usize| self.position(FIELDS[field]).map(|position| &*self.0[position].1);
-        let found = in_fields(value_of, |_, text| read(text).filter(|timestamp| (oldest..newest).contains(timestamp)));
+        let found = in_fields(value_of, |_, text| read(text).filter(|time| options.accepted.check(*time).is_ok()));
         let Some((field, timestamp)) = found else { return Ok(None) };
         self.take(FIELDS[field]);
         Ok(Some(timestamp))

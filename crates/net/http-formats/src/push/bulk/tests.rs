@@ -6,7 +6,7 @@ use super::*;
 
 fn parse<T>(body: &[u8], inspect: impl FnOnce(Result<Bulk<'_>, PushBodyError>) -> T) -> T {
     let mapping = DocumentMapping::new(["_index", "service.name", "host.name"].map(str::to_owned).into());
-    let accepted = (Timestamp(0), Timestamp::from_secs(1_800_000_000));
+    let accepted = AcceptedTimes::between(Timestamp(0), Timestamp::from_secs(1_800_000_000));
     inspect(Bulk::parse(
         body,
         BulkOptions { index: "", mapping: &mapping, accepted, now: Timestamp(7) },
@@ -131,7 +131,7 @@ fn requests_for_victoria_logs() {
         DocumentMapping::check_names(&params).unwrap();
         let header = |name| headers.iter().find(|header| header.0 == name).map_or("", |header| header.1);
         let mapping = DocumentMapping::of_request(&params, header, &[]).unwrap();
-        let accepted = (Timestamp(0), Timestamp::from_secs(1_800_000_000));
+        let accepted = AcceptedTimes::between(Timestamp(0), Timestamp::from_secs(1_800_000_000));
         let options = BulkOptions { index: "", mapping: &mapping, accepted, now: Timestamp(7) };
         let row = describe(Bulk::parse_lines(document.as_bytes(), options, Allowance::unlimited()));
         assert_eq!(row, expect.replace("l=x|", "service_name=unknown_service|"), "{query} {headers:?}");

@@ -34,6 +34,10 @@ impl Records for Batch {
         true
     }
 
+    fn has_certain_unit(&self) -> bool {
+        true
+    }
+
     fn decode(&self, limits: &Limits, _now: Timestamp, _: &Allowance, consume: &mut dyn FnMut(&PushBody<'_>)) {
         let mut body = PushBody::default();
         let mut positions = HashMap::new();
