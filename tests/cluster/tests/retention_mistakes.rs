@@ -197,8 +197,12 @@ impl Server {
     /// The number of lines that queries show.
     async fn lines(&self) -> Result<usize> {
         let url = format!("{}/loki/api/v1/query_range?since=1000d&query=%7Bapp%3D~%22.%2B%22%7D", self.url);
-        let response = self.http.get(url).header("x-scope-orgid", "plain|shop").send().await?.error_for_status()?;
-        Ok(response.text().await?.matches("\"level=").count())
+        let mut count = 0;
+        for tenant in ["plain", "shop"] {
+            let response = self.http.get(&url).header("x-scope-orgid", tenant).send().await?.error_for_status()?;
+            count += response.text().await?.matches("\"level=").count();
+        }
+        Ok(count)
     }
 
     async fn tenants(&self) -> Result<Vec<Value>> {
