@@ -8,9 +8,6 @@ use super::{RangeArgs, range::RequireRange};
 #[derive(Debug, Subcommand)]
 pub(crate) enum DeleteCommand {
     /// Delete the lines of a log query in a range, including its end. Prints the ID of the request, and the number of lines
-    ///
-    /// A line on which a stage fails, such as broken JSON under `| json`, is deleted only if the query asks for it, as with
-    /// `| __error__!=""`. The command counts the lines that it spares, and prints the query that deletes them.
     Create(DeleteCreateArgs),
     /// List the tenant's delete requests
     List,
