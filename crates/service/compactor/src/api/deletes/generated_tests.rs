@@ -190,7 +190,7 @@ fn a_new_request_removes_only_shown_lines_and_no_failed_line_unless_it_asks() {
         let random = &mut StdRng::seed_from_u64(seed);
         let bound = BOUNDS.choose(random).unwrap().map(|it| Bound::parse(it).unwrap()).unwrap_or_default();
         let world = World { rows: rows(random), bound, settings: settings.clone() };
-        let (selector, stages) = (pick(random, &SELECTORS), stages(random, seed % 2 == 0));
+        let (selector, stages) = (pick(random, &SELECTORS), stages(random, seed % 4 != 0));
         let query = format!("{selector} {}", stages.join(" "));
         let asks = ASKS.iter().any(|ask| query.contains(ask));
         let Some((stored, removed)) = world.removed(&query) else {
@@ -219,7 +219,6 @@ fn a_new_request_removes_only_shown_lines_and_no_failed_line_unless_it_asks() {
         }
     }
     let counts = format!("{sparing} spare, {asking} ask, {refused} are refused, {without_remedy} have no remedy");
-    println!("{counts}");
     assert!(sparing > REQUESTS / 5 && asking > REQUESTS / 20, "{counts}");
     assert!(refused < REQUESTS / 10 && without_remedy < sparing / 5, "{counts}");
 }
