@@ -124,7 +124,13 @@ async fn scale_down_with_prepare_shutdown() -> Result<()> {
 /// Turns frames off under load. Afterwards no WAL keeps a file for them.
 #[tokio::test(flavor = "multi_thread")]
 async fn turning_frames_off() -> Result<()> {
-    let mut cluster = cluster().await;
+    // Beside a bucket, the files would outlast their fold by five minutes.
+    let objects = tempfile::tempdir()?;
+    let topology = Topology::quick()
+        .with("ingester.lifecycler.unregister_on_shutdown", "false")
+        .with("storage_config.backend", "filesystem")
+        .with("storage_config.filesystem.directory", &objects.path().display().to_string());
+    let mut cluster = cluster_of(topology).await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
     let http = cluster.http()?;

@@ -279,6 +279,28 @@ async fn the_output_of_a_fold_or_merge_is_made_again_from_its_inputs() {
     }
 }
 
+/// A store that forgets its last writes may lose all of these at once.
+#[tokio::test]
+async fn a_merge_is_made_again_without_the_folds_and_roots_before_it() {
+    for loses_roots in [false, true] {
+        let cluster = Cluster::new();
+        for seq in 1..=2 {
+            cluster.flush_all("a", seq, &[line("t", seq as i64)]).await;
+            cluster.round().await;
+        }
+        let mut lost = cluster.catalog.list_all("seg/").await.unwrap();
+        assert!(lost.len() > cluster.objects().await.len(), "the merge has replaced folded objects");
+        if loses_roots {
+            lost.extend(cluster.catalog.list_all("cat/0/r/").await.unwrap().into_iter().skip(1));
+        }
+        for meta in lost {
+            cluster.harm(&meta.key, Harm::Delete).await;
+        }
+        assert_eq!(cluster.round().await, [LossState::Healed], "{loses_roots}");
+        assert_eq!(cluster.rows().await, "t1 t2");
+    }
+}
+
 #[tokio::test]
 async fn merges_go_around_a_folded_object_until_it_is_back() {
     for harm in [Harm::Delete, Harm::Cut, FIRST_PAGE] {

@@ -12,7 +12,7 @@ use skald_segment::{CommitInfo, ObjectWriter, WriterOptions};
 use super::*;
 use crate::{
     Change, CommitId, GRACE, Root, encode_seal,
-    state::samples::{directory, vector, writer},
+    state::samples::{directory, section, vector, writer},
 };
 
 const CLUSTER: ClusterId = ClusterId(1);
@@ -226,6 +226,30 @@ async fn a_commit_counts_only_if_readers_will_see_it() {
             })
         });
         assert_eq!(commit(&mut log_writer, 3).await, expect, "{log}");
+    }
+}
+
+#[tokio::test]
+async fn an_outline_counts_only_if_the_store_has_not_forgotten_a_later_one() {
+    let (registration, watermark) = (keys::writer_key(&writer("a")), keys::watermark_key(&writer("a")));
+    for (forgotten, expect) in
+        [(vec![], Some("u")), (vec![&registration], None), (vec![&registration, &watermark], None)]
+    {
+        let bucket = Rig::with("").await;
+        let mut log = bucket.log_writer();
+        let mut synced = Vec::new();
+        for (seq, tenant) in [(1, "t"), (2, "u"), (3, "u")] {
+            let directory = directory("a", seq, vec![section(tenant, 1, 2, 8, "")]);
+            log.commit(&volume(seq - 1), OWN, &directory, FlushBody::Bytes(object(seq, OWN))).await.unwrap();
+            for key in forgotten.iter().filter(|_| seq == 1) {
+                synced.push((key, bucket.store.get(key).await.unwrap()));
+            }
+        }
+        for (key, body) in synced {
+            bucket.store.put(key, body).await.unwrap();
+        }
+        let extents = bucket.catalog().outline(&LogPosition { writer: writer("a"), seq: 3 }).await.unwrap();
+        assert_eq!(extents[0].tenant.as_ref().map(|tenant| tenant.as_str()), expect, "{forgotten:?}");
     }
 }
 
