@@ -31,13 +31,15 @@ pub enum Cause {
     Changed,
     /// It stands for settings of which there is no record, and so keeps everything.
     Unrecorded,
-    /// It was a pending change itself, and the settings before it are back.
+    /// The settings before it are back within the delay.
     Undone,
+    /// The next settings keep all its rows, so it delays nothing. It is remembered only to recognise its return.
+    Lengthened,
 }
 
 impl Cause {
     /// All causes, by their numbers in the record.
-    pub(crate) const ALL: [Self; 3] = [Self::Changed, Self::Unrecorded, Self::Undone];
+    pub(crate) const ALL: [Self; 4] = [Self::Changed, Self::Unrecorded, Self::Undone, Self::Lengthened];
 
     /// The name in responses.
     pub fn name(self) -> &'static str {
@@ -45,11 +47,12 @@ impl Cause {
             Self::Changed => "changed",
             Self::Unrecorded => "unrecorded",
             Self::Undone => "undone",
+            Self::Lengthened => "lengthened",
         }
     }
 }
 
-/// A rule set that is no longer configured, and may keep rows that the current one hides.
+/// A rule set that is no longer configured.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replaced {
     /// The settings.
@@ -75,13 +78,21 @@ impl History {
             let previous = self.current.replace(configured.clone());
             let cause = if previous.is_some() { Cause::Changed } else { Cause::Unrecorded };
             self.replaced.push(Replaced { rules: previous.unwrap_or_default(), until: now.delay_end, cause });
-            // Only a `Changed` set can return. Otherwise compactors that disagree during a rollout would hide a change.
-            let is_back = |earlier: &Replaced| earlier.cause == Cause::Changed && earlier.rules == *configured;
+            // An undone set cannot return. Otherwise compactors that disagree during a rollout would hide a change.
+            let is_back = |earlier: &Replaced| {
+                matches!(earlier.cause, Cause::Changed | Cause::Lengthened) && earlier.rules == *configured
+            };
             if let Some(position) = self.replaced.iter().position(is_back) {
                 self.replaced[position..].iter_mut().for_each(|later| later.cause = Cause::Undone);
             }
-            // Once `configured` is replaced, it keeps the rows of the dropped sets for longer than these would have.
-            self.replaced.retain(|earlier| configured.may_shorten(&earlier.rules));
+            self.replaced.retain_mut(|earlier| {
+                // Once `configured` is replaced, it keeps the rows of such a set for longer than that set would have.
+                let is_covered = !configured.may_shorten(&earlier.rules);
+                if is_covered && earlier.cause == Cause::Changed {
+                    earlier.cause = Cause::Lengthened;
+                }
+                !is_covered || earlier.cause == Cause::Lengthened
+            });
         }
         for replaced in &mut self.replaced {
             // A clock that was ahead must not delay a change for years.
@@ -102,8 +113,14 @@ impl History {
     }
 
     /// The rule sets that delay the current one, oldest first.
-    pub fn replaced(&self) -> &[Replaced] {
-        &self.replaced
+    pub fn replaced(&self) -> impl Iterator<Item = &Replaced> {
+        self.replaced.iter().filter(|replaced| replaced.cause != Cause::Lengthened)
+    }
+
+    /// Returns true if a recent rule set lets delete requests only hide their rows, or if none is observed yet. Unknown
+    /// settings do not count, since a request has a deadline.
+    pub fn keeps_deleted(&self) -> bool {
+        self.counting(&RuleSet { keeps_deleted: true, ..RuleSet::default() }).any(|rules| rules.keeps_deleted)
     }
 
     /// The periods by which rows may be removed while `configured` is set, even if that is not observed yet. Earlier
@@ -136,6 +153,6 @@ impl History {
     }
 
     fn counting<'a>(&'a self, unknown: &'a RuleSet) -> impl Iterator<Item = &'a RuleSet> {
-        self.replaced.iter().map(|replaced| &replaced.rules).chain([self.current.as_ref().unwrap_or(unknown)])
+        self.replaced().map(|replaced| &replaced.rules).chain([self.current.as_ref().unwrap_or(unknown)])
     }
 }

@@ -1,10 +1,10 @@
 //! The settings that decide how long the rows of one tenant stay, apart from the other limits.
 
-use skald_limits::{Limits, Period, StreamRetention};
+use skald_limits::{DeletionMode, Limits, Period, StreamRetention};
 
 use crate::{Keep, Retention};
 
-/// The retention settings of one tenant. The default keeps everything.
+/// The retention settings of one tenant. Under the default, no row expires.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RuleSet {
     /// `retention_period`
@@ -15,6 +15,8 @@ pub struct RuleSet {
     pub metadata: Vec<String>,
     /// `retention_size` in bytes, or `retention_disk_percent` in the history of the disk. 0 sets no limit.
     pub size: u64,
+    /// True if `deletion_mode` lets delete requests only hide their rows.
+    pub keeps_deleted: bool,
 }
 
 impl RuleSet {
@@ -22,12 +24,15 @@ impl RuleSet {
     pub fn of(limits: &Limits) -> Self {
         let streams = limits.retention_stream.clone();
         let metadata = if streams.is_empty() { Vec::new() } else { limits.demote_labels.metadata.clone() };
-        Self { period: limits.retention_period, streams, metadata, size: limits.retention_size.bytes() }
+        let keeps_deleted = limits.deletion_mode != DeletionMode::FilterAndDelete;
+        Self { period: limits.retention_period, streams, metadata, size: limits.retention_size.bytes(), keeps_deleted }
     }
 
     /// Returns true if these settings may remove a row that the `earlier` ones keep.
     pub(crate) fn may_shorten(&self, earlier: &Self) -> bool {
-        self.lowers_size(earlier) || self.shortened_period(earlier).is_some()
+        (earlier.keeps_deleted && !self.keeps_deleted)
+            || self.lowers_size(earlier)
+            || self.shortened_period(earlier).is_some()
     }
 
     /// Returns true if the size is below the `earlier` one.
@@ -49,7 +54,8 @@ impl RuleSet {
     pub(crate) fn covering(&self, other: &Self) -> Self {
         let of_streams = self.streams.iter().chain(&other.streams).map(|rule| rule.period);
         let period = of_streams.chain([other.period]).fold(self.period, longer_period);
-        Self { period, size: larger_size(self.size, other.size), ..Self::default() }
+        let keeps_deleted = self.keeps_deleted || other.keeps_deleted;
+        Self { period, size: larger_size(self.size, other.size), keeps_deleted, ..Self::default() }
     }
 }
 

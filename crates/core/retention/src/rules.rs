@@ -91,12 +91,19 @@ impl Retention {
         Self::of_rule_set(&RuleSet::of(limits))
     }
 
-    pub(crate) fn of_rule_set(rules: &RuleSet) -> Result<Self, SelectorError> {
+    /// Compiles the periods of `rules`.
+    ///
+    /// # Errors
+    /// The first selector that does not parse.
+    pub fn of_rule_set(rules: &RuleSet) -> Result<Self, SelectorError> {
         Self::with_earlier(rules, [], Keep::Forever)
     }
 
     /// Compiles rules that keep each row that `configured` keeps, and up to `age_max` each that one of `earlier` keeps.
-    pub(crate) fn with_earlier<'a>(
+    ///
+    /// # Errors
+    /// The first selector of `configured` that does not parse.
+    pub fn with_earlier<'a>(
         configured: &RuleSet,
         earlier: impl IntoIterator<Item = &'a RuleSet>,
         age_max: Keep,

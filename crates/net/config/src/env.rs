@@ -98,6 +98,14 @@ pub fn expand_env(
     let mut missing = Vec::new();
     for index in 0..variables.len() {
         let Variable { span, name, value, fallback } = variables[index].clone();
+        if let Fallback::Default(default) | Fallback::Assign(default) = fallback
+            && default.split("${").skip(1).any(|inner| inner.starts_with(|c: char| c.is_alphabetic() || c == '_'))
+            && setting_of(text, &variables, index).is_some()
+        {
+            let text =
+                format!("the default of ${{{name}}} has another variable, which is not expanded: use one of them");
+            missing.push(Problem::new(location(span.start), text));
+        }
         // YAML reads blanks as no value.
         let is_blank = matches!(fallback, Fallback::Nothing) && value.as_ref().is_some_and(|it| it.trim().is_empty());
         if value.is_some() && !is_blank || matches!(fallback, Fallback::Default(_) | Fallback::Assign("")) {

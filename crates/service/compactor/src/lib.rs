@@ -9,7 +9,8 @@
 //!
 //! - `time`: the trusted time. `disk`, `other_files`, `overlaps`: how full a disk may get, what else fills it, and which runs may be copies.
 //! - `rule_sets`, `recorder`, `pending`: the recent retention settings, their record in the bucket, and their pending changes.
-//! - `rules`, `sizes`, `indexes`: retention and delete requests, and batched reads of section indexes.
+//! - `rules`, `sizes`, `indexes`, `kept_rows`: retention and delete requests, batched reads of section indexes, and counts
+//!   of the rows that stay.
 //! - `state`: a compactor's view of the catalog, with refresh and commit. Independent of the jobs.
 //! - `inspect`: finds the unreadable rows of an object.
 //! - `rewrite`: sections in, packs out. Selects no work and commits nothing.
@@ -43,6 +44,7 @@ mod ids;
 mod indexes;
 mod inspect;
 mod jobs;
+mod kept_rows;
 mod metrics;
 mod neighbours;
 mod notify;

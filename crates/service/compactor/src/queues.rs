@@ -272,7 +272,8 @@ impl CompactorApi for JobQueues {
             return Ok(Vec::new());
         }
         let content = self.context.state.clone().refresh().await.map_err(rpc_error)?;
-        let changes = blocking(move || pending::find(&record, &content, &content.root().pending_cutoffs));
+        let pending_cutoffs = content.root().pending_cutoffs.clone();
+        let changes = pending::find(&self.context.sizes.kept_rows, record, content, pending_cutoffs);
         Ok(changes.await.map_err(rpc_error)?.into_iter().map(Into::into).collect())
     }
 

@@ -95,9 +95,11 @@ impl Rules {
         root: Arc<Root>,
         deletions: Deletions,
     ) -> Self {
+        let record = rule_sets.record();
         let is_due = |request: &DeleteRequest| {
             now.created(request).later_by(config.delete_cancel_period) <= now.trusted
                 && limits(&request.tenant).deletion_mode == DeletionMode::FilterAndDelete
+                && !record.of(&request.tenant).keeps_deleted()
         };
         let mut due = Vec::new();
         let mut waiting = Vec::new();

@@ -24,6 +24,7 @@ use crate::{
     error::CompactError,
     ids::RandomIds,
     jobs::Context,
+    kept_rows::KeptRows,
     metrics::CompactorMetrics,
     neighbours::Neighbours,
     notify::{Announce, MarkSealed, Notifier},
@@ -103,6 +104,7 @@ impl Compactor {
         let sizes = Sizes {
             limits: limits.clone(),
             rule_sets: rule_sets.clone(),
+            kept_rows: KeptRows::new(catalog.store().clone(), parts.memory.clone()),
             measure_disk: parts.measure_disk,
             other_files: Arc::default(),
             started: tokio::time::Instant::now(),

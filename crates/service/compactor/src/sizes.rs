@@ -6,13 +6,14 @@
 mod plan;
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    borrow::Cow,
+    collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
     time::Duration,
 };
 
 use parking_lot::Mutex;
-use skald_catalog::{Catalog, Content, Entry, MergePolicy, Root, kept_after, keys};
+use skald_catalog::{Catalog, Content, Entry, EntryKey, MergePolicy, Root, kept_after, keys};
 use skald_model::{TenantId, Timestamp};
 use skald_runtime::blocking;
 use tokio::time::Instant;
@@ -21,6 +22,7 @@ pub(crate) use self::plan::Plan;
 use crate::{
     disk::{DiskPolicy, DiskSpace},
     error::CompactError,
+    kept_rows::KeptRows,
     other_files::OtherFiles,
     overlaps::{Overlap, find_overlaps, stored_bytes},
     rule_sets::RuleSets,
@@ -43,6 +45,9 @@ const OVERLAP_DIVISOR: u64 = 10;
 
 /// Measures the disk of a filesystem store. May block. Returns `None` if that fails.
 pub type MeasureDisk = Arc<dyn Fn() -> Option<DiskSpace> + Send + Sync>;
+
+/// The visible rows of sections whose class does not tell them. A section that is not listed counts as a whole.
+type Counts = HashMap<EntryKey, u64>;
 
 /// A disk, and the bytes that other files take of it.
 #[derive(Clone, Copy)]
@@ -68,6 +73,7 @@ impl Occupancy {
 pub(crate) struct Sizes {
     pub(crate) limits: LimitsOf,
     pub(crate) rule_sets: RuleSets,
+    pub(crate) kept_rows: KeptRows,
     pub(crate) measure_disk: Option<MeasureDisk>,
     pub(crate) other_files: Arc<Mutex<OtherFiles>>,
     /// The origin of the times in `other_files`.
@@ -110,9 +116,14 @@ impl Sizes {
         now: Now,
     ) -> Result<Plan, CompactError> {
         let occupancy = if self.disk_policy.limit > 0 { self.occupancy(catalog).await? } else { None };
-        let sizes = self.clone();
-        let content = content.clone();
-        blocking(move || sizes.plan(&content, start, occupancy, now)).await.map_err(CompactError::from_blocking)
+        let plan = |counts: Counts| {
+            let (sizes, content, start) = (self.clone(), content.clone(), start.clone());
+            blocking(move || sizes.plan(&content, start, &counts, occupancy, now))
+        };
+        // Counting reads the bucket, so only a limit that may be exceeded calls for it.
+        let rough = plan(Counts::new()).await.map_err(CompactError::from_blocking)?;
+        let counts = self.count(content.entries(), &start, &rough, now).await?;
+        if counts.is_empty() { Ok(rough) } else { plan(counts).await.map_err(CompactError::from_blocking) }
     }
 
     /// The cutoffs of `root`, raised until the `stored` sections fit on the disk as they are.
@@ -123,26 +134,53 @@ impl Sizes {
         stored: Vec<Entry>,
         now: Now,
     ) -> Result<Plan, CompactError> {
-        let (mut plan, policy) = (Plan::of(root), self.removal_policy());
-        let Some(occupancy) = self.occupancy(catalog).await? else { return Ok(plan) };
-        let sizes = self.clone();
-        let raise = move || {
-            let latest = now.for_sizes().earlier_by(DISK_SPARES);
-            if let Some(room) = occupancy.room_under_limit(policy) {
-                let visible: Vec<&Entry> = sizes.visible(&stored, now).into_values().flatten().collect();
-                plan.cut_visible(&visible, room, latest);
-            }
-            // The waiting rows that could be found have gone by now. Pushes must go on, even if the limit is pending.
-            let is_full = occupancy.disk.used_bytes > policy.highest_mark(occupancy.disk);
-            if is_full
-                && sizes.rule_sets.has_pending()
-                && let Some(room) = occupancy.room(policy).and(occupancy.room(DiskPolicy { limit: 0, ..policy }))
-            {
-                plan.cut_stored(&sizes.unremoved(&stored, now), room, latest);
-            }
-            plan
+        let (start, policy, stored) = (Plan::of(root), self.removal_policy(), Arc::new(stored));
+        let Some(occupancy) = self.occupancy(catalog).await? else { return Ok(start) };
+        let plan = |counts: Counts| {
+            let (sizes, stored, mut plan) = (self.clone(), stored.clone(), start.clone());
+            blocking(move || {
+                let latest = now.for_sizes().earlier_by(DISK_SPARES);
+                if let Some(room) = occupancy.room_under_limit(policy) {
+                    let visible = sizes.visible(stored.iter(), &counts, now);
+                    plan.cut_visible(&Vec::from_iter(visible.values().flatten().map(AsRef::as_ref)), room, latest);
+                }
+                // The hidden rows that could be removed have gone by now. Pushes must go on, even if the limit is pending.
+                if occupancy.disk.used_bytes > policy.highest_mark(occupancy.disk)
+                    && let Some(room) = occupancy.room(policy).and(occupancy.room(DiskPolicy { limit: 0, ..policy }))
+                {
+                    plan.cut_stored(&sizes.unremoved(&stored, now), room, latest);
+                }
+                plan
+            })
         };
-        blocking(raise).await.map_err(CompactError::from_blocking)
+        let rough = plan(Counts::new()).await.map_err(CompactError::from_blocking)?;
+        let counts = self.count(stored.iter(), &start, &rough, now).await?;
+        if counts.is_empty() { Ok(rough) } else { plan(counts).await.map_err(CompactError::from_blocking) }
+    }
+
+    /// Counts the visible rows of the `entries` that may have hidden ones, if they decide on the step from `start` to
+    /// the `rough` plan.
+    async fn count<'a>(
+        &self,
+        entries: impl Iterator<Item = &'a Entry>,
+        start: &Plan,
+        rough: &Plan,
+        now: Now,
+    ) -> Result<Counts, CompactError> {
+        let mut counts = Counts::new();
+        if rough == start {
+            return Ok(counts);
+        }
+        for (tenant, mut entries) in by_tenant(entries) {
+            if self.disk_policy.limit == 0 && (!self.has_limit(tenant) || rough.agrees_on(tenant, start)) {
+                continue;
+            }
+            let retention = self.rule_sets.configured(tenant);
+            entries.retain(|entry| fate(entry, &retention, now.trusted) == Fate::Unclear);
+            let rows = self.kept_rows.count(&entries, &retention, now.trusted).await?;
+            counts.extend(entries.into_iter().map(Entry::key).zip(rows));
+        }
+        Ok(counts)
     }
 
     /// The overlaps of the tenants that exceed their size unless these are copies. Small ones wait, unless `forced`.
@@ -155,7 +193,7 @@ impl Sizes {
         let sizes = self.clone();
         let find = move || {
             let mut decisive = Vec::new();
-            for (tenant, entries) in sizes.visible(content.entries(), now) {
+            for (tenant, entries) in sizes.visible(content.entries(), &Counts::new(), now) {
                 let size = (sizes.limits)(tenant).retention_size.bytes();
                 let cutoff = content.root().hidden_before(tenant).unwrap_or(Timestamp::MIN);
                 let kept = entries.iter().map(|entry| kept_after(&entry.section, entry.section.stored_bytes, cutoff));
@@ -182,24 +220,24 @@ impl Sizes {
         self.disk_policy.limit > 0 || (self.limits)(tenant).retention_size.bytes() > 0
     }
 
-    /// The `entries` of each tenant with a limit, without those whose rows have expired or may be waiting.
+    /// The `entries` of each tenant with a limit, each with the bytes of the rows that the configured periods show.
     fn visible<'a>(
         &self,
         entries: impl IntoIterator<Item = &'a Entry>,
+        counts: &Counts,
         now: Now,
-    ) -> BTreeMap<&'a TenantId, Vec<&'a Entry>> {
-        let mut tenants = by_tenant(entries);
-        tenants.retain(|tenant, _| self.has_limit(tenant));
-        for (tenant, entries) in &mut tenants {
+    ) -> BTreeMap<&'a TenantId, Vec<Cow<'a, Entry>>> {
+        let limited = by_tenant(entries).into_iter().filter(|(tenant, _)| self.has_limit(tenant));
+        let visible = limited.map(|(tenant, entries)| {
             let retention = self.rule_sets.configured(tenant);
-            let waiting_before = self.rule_sets.waiting_after(tenant).since(now.trusted);
-            entries.retain(|entry| match fate(entry, &retention, now.trusted) {
-                Fate::Kept => true,
-                Fate::Expired => false,
-                Fate::Unclear => entry.section.tmin >= waiting_before,
-            });
-        }
-        tenants
+            let visible = |entry: &'a Entry| match fate(entry, &retention, now.trusted) {
+                Fate::Kept => Some(Cow::Borrowed(entry)),
+                Fate::Expired => None,
+                Fate::Unclear => with_rows(entry, counts.get(&entry.key()).copied().unwrap_or(entry.section.rows)),
+            };
+            (tenant, entries.into_iter().filter_map(visible).collect())
+        });
+        visible.collect()
     }
 
     /// The `entries` that no period lets go.
@@ -212,7 +250,7 @@ impl Sizes {
         tenants.into_values().flatten().collect()
     }
 
-    fn plan(&self, content: &Content, mut plan: Plan, occupancy: Option<Occupancy>, now: Now) -> Plan {
+    fn plan(&self, content: &Content, mut plan: Plan, counts: &Counts, occupancy: Option<Occupancy>, now: Now) -> Plan {
         let (record, policy) = (self.rule_sets.record(), self.removal_policy());
         let size_of = |tenant: &TenantId| (self.limits)(tenant).retention_size.bytes();
         let is_pending = |tenant: &TenantId| record.of(tenant).size_for_removal(size_of(tenant)) != size_of(tenant);
@@ -223,7 +261,9 @@ impl Sizes {
         let copies: HashSet<_> = overlaps.iter().flat_map(|overlap| &overlap.possible_copies).map(Entry::key).collect();
         let distinct = content.entries().filter(|entry| !copies.contains(&entry.key()));
         let mut all = Vec::new();
-        for (tenant, entries) in self.visible(distinct, now) {
+        let visible = self.visible(distinct, counts, now);
+        for (tenant, entries) in &visible {
+            let entries: Vec<&Entry> = entries.iter().map(AsRef::as_ref).collect();
             let size = size_of(tenant);
             let size_for_removal = record.of(tenant).size_for_removal(size);
             if size_for_removal > 0 {
@@ -270,6 +310,16 @@ impl Sizes {
         let have_grown = self.other_files.lock().have_grown(others, disk, self.started.elapsed());
         Ok(Some(Occupancy { disk, other_bytes: if have_grown { disk.size_bytes } else { others } }))
     }
+}
+
+/// Returns `entry` with the bytes of so many of its `rows`, or `None` for no rows.
+fn with_rows(entry: &Entry, rows: u64) -> Option<Cow<'_, Entry>> {
+    let mut part = Cow::Borrowed(entry);
+    if rows < entry.section.rows {
+        let bytes = u128::from(entry.section.stored_bytes) * u128::from(rows) / u128::from(entry.section.rows);
+        part.to_mut().section.stored_bytes = bytes as u64;
+    }
+    (rows > 0).then_some(part)
 }
 
 fn by_tenant<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> BTreeMap<&'a TenantId, Vec<&'a Entry>> {

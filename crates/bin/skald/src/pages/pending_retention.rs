@@ -2,16 +2,14 @@
 
 use std::time::Duration;
 
-use futures::future::select_ok;
+use skald_catalog::SHARD_ZERO;
 use skald_ring::COMPACTOR_RING;
 use skald_wire::pb::PendingChange;
 use tokio::time::timeout;
 
 use crate::shared::Shared;
 
-/// Timeout of the question, and the number of compactors that get it at once.
 const TIMEOUT: Duration = Duration::from_secs(5);
-const COMPACTORS_MAX: usize = 2;
 
 /// Tenants that the row names.
 const TENANTS_MAX: usize = 10;
@@ -22,16 +20,14 @@ pub(super) async fn describe(shared: &Shared) -> Option<String> {
         return None;
     }
     let ring = shared.view(COMPACTOR_RING);
-    let live = ring.members().iter().filter(|member| member.takes_writes()).take(COMPACTORS_MAX);
-    let clients = live.map(|member| shared.peers.compactors()(&member.instance));
-    let calls: Vec<_> = clients.map(|client| Box::pin(async move { client.pending_retention().await })).collect();
-    if calls.is_empty() {
+    // The leader has counted the lines already, for its alert.
+    let Some(leader) = ring.assignee(SHARD_ZERO) else {
         return Some("Unknown: no compactor is in the ring.".to_owned());
-    }
-    match timeout(TIMEOUT, select_ok(calls)).await {
-        Ok(Ok((changes, _))) => text(&changes),
-        Ok(Err(error)) => Some(format!("Unknown: no compactor could tell. {error}")),
-        Err(_) => Some("Unknown: no compactor answers in time.".to_owned()),
+    };
+    match timeout(TIMEOUT, shared.peers.compactors()(&leader).pending_retention()).await {
+        Ok(Ok(changes)) => text(&changes),
+        Ok(Err(error)) => Some(format!("Unknown: the compactor {} has failed. {error}", leader.id)),
+        Err(_) => Some(format!("Unknown: the compactor {} does not answer in time.", leader.id)),
     }
 }
 
@@ -43,7 +39,7 @@ fn text(changes: &[PendingChange]) -> Option<String> {
             list(changes)
         ),
         "undone" => {
-            format!("A change of retention was undone. Lines that only it kept are removed: {}.", list(changes))
+            format!("The retention settings are back to those of a few hours ago. Lines that only the settings in between kept are removed: {}.", list(changes))
         }
         _ => format!(
             "The retention settings have changed, and the lines that they hide will be removed: {}. If that is a \

@@ -60,6 +60,7 @@ fn read_history(reader: &mut Reader<'_>) -> Option<History> {
 pub(super) fn put_rules(out: &mut Vec<u8>, rules: &RuleSet) {
     put_period(out, rules.period);
     varint::put_u64(out, rules.size);
+    varint::put_u64(out, rules.keeps_deleted.into());
     varint::put_u64(out, rules.streams.len() as u64);
     for rule in &rules.streams {
         varint::put_bytes(out, rule.selector.as_bytes());
@@ -73,7 +74,8 @@ pub(super) fn put_rules(out: &mut Vec<u8>, rules: &RuleSet) {
 }
 
 fn read_rules(reader: &mut Reader<'_>) -> Option<RuleSet> {
-    let mut rules = RuleSet { period: read_period(reader)?, size: reader.u64()?, ..RuleSet::default() };
+    let (period, size, keeps_deleted) = (read_period(reader)?, reader.u64()?, reader.u64()? != 0);
+    let mut rules = RuleSet { period, size, keeps_deleted, ..RuleSet::default() };
     for _ in 0..reader.count()? {
         let (selector, priority, period) = (reader.str()?.to_owned(), reader.i64()?, read_period(reader)?);
         rules.streams.push(StreamRetention { selector, priority, period });

@@ -140,6 +140,13 @@ mod tests {
     }
 
     #[test]
+    fn a_variable_within_a_default_is_refused() {
+        let text = "common: {path_prefix: '${UNSET:-${OTHER}}'}";
+        let (errors, _) = findings(Program::Server, text);
+        assert!(errors.len() == 1 && errors[0].contains("the default of ${UNSET} has another variable"), "{errors:?}");
+    }
+
+    #[test]
     fn a_required_variable_has_its_own_message() {
         let expect = "c.yaml line 1: common.path_prefix: ${EMPTY} has no value: see: the wiki";
         assert_stops_servers_and_warns_the_tool("common: {path_prefix: ${EMPTY:?see: the wiki}}", expect);

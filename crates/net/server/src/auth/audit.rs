@@ -52,7 +52,7 @@ const OTHERS: &[&[&str]] = &[
     // The rules that are listed or deleted.
     &["labels", "type", "group", "file[]", "rule_group[]", "rule_name[]"],
     // The kind of a change.
-    &["force", "flush", "terminate", "delete_ring_tokens", "format", "final"],
+    &["force", "flush", "terminate", "delete_ring_tokens", "format", "final", "changes"],
 ];
 
 /// Those of the other parameters that hold parts of a query, or values of lines.

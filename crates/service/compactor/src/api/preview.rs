@@ -1,7 +1,5 @@
 //! Retention preview: applies the rules of all tenants to the catalog without changing it.
 
-mod count;
-
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{
@@ -13,14 +11,13 @@ use skald_catalog::{Catalog, Content, Entry};
 use skald_memory::Memory;
 use skald_model::{TenantId, Timestamp};
 use skald_retention::Visible;
-use skald_runtime::blocking;
 use skald_server::ApiError;
 
-use self::count::Kept;
 use super::common::{Api, Seconds, bad_request, bad_time, catalog_error, parse_time};
 use crate::{
     disk::DiskSpace,
     error::CompactError,
+    kept_rows::{self, Kept},
     pending,
     rule_sets::RuleSets,
     rules::{Fate, fate, keeps_all},
@@ -65,8 +62,8 @@ pub(super) async fn retention(
     let (mut tenants, unreadable) =
         preview(catalog, &api.memory, &content, &plan, &api.sizes.rule_sets, at).await.map_err(catalog_error)?;
     let record = api.sizes.rule_sets.record();
-    let changes = blocking(move || pending::find(&record, &content, &plan.pending)).await;
-    for change in changes.map_err(CompactError::from_blocking).map_err(catalog_error)? {
+    let changes = pending::find(&api.sizes.kept_rows, record, content, plan.pending).await;
+    for change in changes.map_err(catalog_error)? {
         if let Some(tenant) = tenants.get_mut(&change.tenant) {
             let (removal_at, cause) = (Seconds(change.removal_at), change.cause.name());
             tenant.pending.push(Pending { change: change.id, removal_at, cause });
@@ -156,7 +153,7 @@ async fn preview(
         }
     }
     let mut unreadable = 0;
-    for ((entry, _), kept) in unclear.iter().zip(count::kept(catalog.store(), memory, &unclear).await?) {
+    for ((entry, _), kept) in unclear.iter().zip(kept_rows::kept(catalog.store(), memory, &unclear).await?) {
         unreadable += if kept.is_none() { entry.section.rows } else { 0 };
         if let Some((.., tenant)) = tenants.get_mut(entry.tenant()) {
             tenant.add(entry, kept.unwrap_or(Kept::all_of(entry)));

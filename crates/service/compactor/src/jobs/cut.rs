@@ -6,7 +6,6 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 use skald_catalog::{Change, Content, Entry};
 use skald_model::Timestamp;
 use skald_retention::{Cause, RetentionRecord, TrustedTime};
-use skald_runtime::blocking;
 
 use super::{context::Context, merge::rewrite_group};
 use crate::{
@@ -66,8 +65,8 @@ impl CutJob {
     /// Sets the metric of the pending changes that may be mistakes, and warns of new ones.
     async fn report_pending(&mut self, context: &Context) -> Result<(), CompactError> {
         let (record, content) = (self.seen.clone(), context.state.content());
-        let changes = blocking(move || pending::find(&record, &content, &content.root().pending_cutoffs));
-        let mut changes = changes.await.map_err(CompactError::from_blocking)?;
+        let pending_cutoffs = content.root().pending_cutoffs.clone();
+        let mut changes = pending::find(&context.sizes.kept_rows, record, content, pending_cutoffs).await?;
         changes.retain(|change| change.cause == Cause::Changed);
         changes.truncate(PENDING_SERIES_MAX);
         context.metrics.pending(&changes);

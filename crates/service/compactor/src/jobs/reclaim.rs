@@ -143,8 +143,8 @@ impl ReclaimJob {
             tracing::warn!(
                 used_bytes = after.used_bytes,
                 size_bytes = after.size_bytes,
-                "the disk of the store is nearly full, and nothing more may go: shorten limits_config.retention_period, \
-                 set compactor.retention_disk_percent, or remove other files"
+                "the disk of the store is nearly full, and nothing more may go: shorten limits_config.retention_period and \
+                 run `skaldctl retention apply`, set compactor.retention_disk_percent, or remove other files"
             );
         }
         self.stalled = (!is_freed).then(|| (self.context.clock.now(), after.used_bytes));

@@ -28,6 +28,11 @@ impl Plan {
         self.cutoffs.get(tenant).max(self.pending.get(tenant)).copied()
     }
 
+    /// Whether `other` has the same cutoffs for `tenant`.
+    pub(super) fn agrees_on(&self, tenant: &TenantId, other: &Self) -> bool {
+        self.cutoffs.get(tenant) == other.cutoffs.get(tenant) && self.pending.get(tenant) == other.pending.get(tenant)
+    }
+
     /// Gives up the rows of `tenant` before `time`.
     pub(crate) fn cut(&mut self, tenant: TenantId, time: Timestamp) {
         if self.pending.get(&tenant).is_some_and(|pending| *pending <= time) {

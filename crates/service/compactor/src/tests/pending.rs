@@ -9,7 +9,7 @@ use axum::{
 use prometheus_client::registry::Registry;
 use skald_blob::BlobStore;
 use skald_catalog::keys;
-use skald_limits::{ByteSize, Limits, Period, StreamRetention};
+use skald_limits::{ByteSize, DeletionMode, Limits, Period, StreamRetention};
 use skald_model::TenantId;
 use skald_retention::RETENTION_DELAY;
 use skald_ring::PROTOCOL;
@@ -17,6 +17,7 @@ use tower::ServiceExt;
 
 use super::{
     cluster::NOW_MS,
+    deletion::delete_api,
     sharing::rings,
     site::{HARMS, Site},
     sizes::{days_ago, four_days, preview, stored},
@@ -309,4 +310,76 @@ async fn waiting_rows_count_towards_no_size() {
         site.round().await;
         assert_eq!((site.rows().await.len(), hidden_before(&site).await), (2, None), "{is_rule_new}");
     }
+}
+
+#[tokio::test]
+async fn a_rule_that_matches_no_row_alerts_nobody_and_suspends_no_size() {
+    for is_size_pending in [false, true] {
+        let (mut site, bytes) = four_days().await;
+        let size = ByteSize(bytes * 5 / 8);
+        let retention_stream = rule("debug", Period::hours(1));
+        let changed = Limits { retention_size: size, retention_stream, ..Limits::default() };
+        *site.cluster.limits.lock() = changed.clone();
+        assert_eq!(preview(&site.cluster.compactor_with(false)).await["tenants"][0]["goes"]["lines"], 2);
+
+        let retention_size = if is_size_pending { ByteSize(0) } else { size };
+        *site.cluster.limits.lock() = Limits { retention_size, ..Limits::default() };
+        site.record_settings().await;
+        site.cluster.config.retention_delay = RETENTION_DELAY;
+        *site.cluster.limits.lock() = changed;
+        let mut registry = Registry::default();
+        site.cluster.start("c", true, &mut registry).run_now().await.unwrap();
+        assert_eq!(hidden_before(&site).await, Some(days_ago(2) + 1), "{is_size_pending}");
+        assert_eq!(site.rows().await, site.written[if is_size_pending { 0 } else { 2 }..]);
+        assert_eq!(alerts(&registry).len(), usize::from(is_size_pending));
+    }
+}
+
+#[tokio::test]
+async fn rows_whose_delay_has_just_ended_count_towards_no_size() {
+    let mut site = Site::new();
+    site.cluster.flush("a", 1, &[("t", "audit", days_ago(9), 1, "a".into())]).await;
+    site.round().await;
+    site.cluster.limits.lock().retention_size = ByteSize(stored(&site).await * 3 / 2);
+    begin_delays(&mut site).await;
+    site.cluster.limits.lock().retention_stream = rule("debug", Period::days(2));
+    site.cluster.flush("a", 2, &[("t", "debug", days_ago(3), 1, "d".into())]).await;
+    let compactor = site.round().await;
+    assert_eq!(apply(&compactor, &pending_id(&compactor).await).await, StatusCode::NO_CONTENT);
+    compactor.run_now().await.unwrap();
+    assert_eq!(site.rows().await, [format!("t audit {} a", days_ago(9))]);
+}
+
+#[tokio::test]
+async fn the_return_from_a_longer_period_alerts_only_if_that_has_gathered_old_rows() {
+    for (days, cause) in [(2, "undone"), (30, "changed")] {
+        let mut site = Site::new();
+        set_period(&site, Period::hours(36));
+        begin_delays(&mut site).await;
+        set_period(&site, Period::days(365));
+        site.write([days_ago(days)]).await;
+        site.round().await;
+        set_period(&site, Period::hours(36));
+        let mut registry = Registry::default();
+        let compactor = site.cluster.start("c", true, &mut registry);
+        compactor.run_now().await.unwrap();
+        assert_eq!(preview(&compactor).await["tenants"][0]["pending"][0]["cause"], cause);
+        assert_eq!(alerts(&registry).is_empty(), cause == "undone");
+        assert_eq!(site.rows().await, site.written);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_that_only_hid_rows_remove_them_a_day_after_the_mode_changes() {
+    let (mut site, _) = four_days().await;
+    site.cluster.limits.lock().deletion_mode = DeletionMode::FilterOnly;
+    begin_delays(&mut site).await;
+    let mut registry = Registry::default();
+    let compactor = site.cluster.start("c", true, &mut registry);
+    assert_eq!(delete_api(&compactor, "POST", "start=1000000000&query={app=%22x%22}").await.0, 204);
+    site.cluster.limits.lock().deletion_mode = DeletionMode::FilterAndDelete;
+    run(&site, &compactor, 23).await;
+    assert_eq!((site.rows().await, alerts(&registry).len()), (site.written.clone(), 1));
+    run(&site, &compactor, 1).await;
+    assert_eq!(site.rows().await, [""; 0]);
 }

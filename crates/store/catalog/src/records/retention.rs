@@ -38,9 +38,9 @@ mod tests {
     async fn the_stored_sample_is_read_and_written() {
         let catalog = Catalog::new(Arc::new(MemoryStore::new()), 0);
         assert_eq!(catalog.retention_record().await.unwrap(), None);
-        catalog.store_retention_record(&[0; 11]).await.unwrap();
-        let sample = b"SKALDRET\x01\0\0\0\0\0\0\0\0\0\0\0\x9e\x06\xe0\x44";
+        catalog.store_retention_record(&[0; 15]).await.unwrap();
+        let sample = b"SKALDRET\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x5c\x43\x99\x57";
         assert_eq!(catalog.store().get(keys::RETENTION_KEY).await.unwrap(), sample[..]);
-        assert_eq!(catalog.retention_record().await.unwrap(), Some(vec![0; 11]));
+        assert_eq!(catalog.retention_record().await.unwrap(), Some(vec![0; 15]));
     }
 }

@@ -1,6 +1,6 @@
 //! Rules that replace others: in time, and from the common block to a tenant's.
 
-use skald_limits::{ByteSize, LimitsTable};
+use skald_limits::{ByteSize, DeletionMode, LimitsTable};
 use skald_model::TenantId;
 
 use super::*;
@@ -49,7 +49,7 @@ fn a_row_stays_as_long_as_any_settings_of_the_last_day_keep_it() {
             let configured = RuleSet::of(&limits);
             let unobserved = history.for_removal(&configured, Keep::Forever).unwrap();
             history.observe(&configured, hour(now));
-            harmless += usize::from(history.replaced().is_empty());
+            harmless += usize::from(history.replaced().count() == 0);
             let age_max = random.pick(&[Keep::Forever, Keep::Forever, days(2)]);
             let retention = history.for_removal(&configured, age_max).unwrap();
             for _ in 0..8 {
@@ -103,22 +103,23 @@ fn a_change_that_shortens_nothing_is_not_pending() {
 }
 
 #[test]
-fn only_the_return_from_a_pending_change_counts_as_undoing_it() {
+fn only_the_first_return_to_recent_settings_counts_as_undoing_a_change() {
     let keeping = |app: &str| RuleSet::of(&limits(30, &[(&format!("{{app=\"{app}\"}}"), 1, 365)], &[]));
     let [right, misspelt, other, none] =
         [keeping("audit"), keeping("adit"), keeping("x"), RuleSet::of(&limits(30, &[], &[]))];
-    let cases: [(&[&RuleSet], &[Cause]); 6] = [
+    let cases: [(&[&RuleSet], &[Cause]); 7] = [
         (&[&right, &misspelt], &[Cause::Changed]),
         (&[&right, &misspelt, &right], &[Cause::Undone]),
         (&[&right, &misspelt, &other, &right], &[Cause::Undone; 2]),
         (&[&right, &misspelt, &other, &misspelt], &[Cause::Changed, Cause::Undone]),
         (&[&right, &misspelt, &right, &misspelt], &[Cause::Changed]),
-        (&[&none, &right, &none], &[Cause::Changed]),
+        (&[&none, &right, &none], &[Cause::Undone]),
+        (&[&right, &none, &right, &none], &[Cause::Changed]),
     ];
     for (steps, expect) in cases {
         let mut history = History { current: Some(steps[0].clone()), replaced: Vec::new() };
         steps.iter().for_each(|rules| history.observe(rules, hour(0)));
-        assert_eq!(Vec::from_iter(history.replaced().iter().map(|it| it.cause)), expect, "{steps:?}");
+        assert_eq!(Vec::from_iter(history.replaced().map(|it| it.cause)), expect, "{steps:?}");
     }
 }
 
@@ -128,11 +129,11 @@ fn very_many_changes_stay_bounded_and_lose_no_period_or_size() {
     let rules = |days| RuleSet { size: days, ..RuleSet::of(&limits(1, &[(r#"{a="b"}"#, 1, days)], &[])) };
     history.observe(&rules(200), hour(-24));
     (100..=200).rev().for_each(|days| history.observe(&rules(days), hour(0)));
-    assert_eq!(history.replaced().len(), 16);
+    assert_eq!(history.replaced().count(), 16);
     assert_eq!(history.for_removal(&rules(100), Keep::Forever).unwrap().longest(), days(200));
     assert_eq!(history.size_for_removal(100), 200);
     history.observe(&rules(100), hour(24));
-    assert_eq!((history.replaced(), history.size_for_removal(100)), (&[][..], 100));
+    assert_eq!((history.replaced().count(), history.size_for_removal(100)), (0, 100));
 }
 
 #[test]
@@ -185,11 +186,12 @@ fn a_change_is_applied_only_for_its_subject_and_its_settings() {
 
 #[test]
 fn the_stored_sample_of_the_record_is_read_and_written() {
-    let sample =
-        b"\x1e\0\0\0\0\x01\0\0\0\0\0\x0e\x01\0\0\x50\0\0\x01\0\0\0\0\0\x0e\x01\x01\x01a\0\0\x09\x01\x02{}\x02\x3c\0\x01\x01x\x01\0\0\0\0\0\x0e\x01";
+    let sample = b"\x1e\0\0\0\0\0\x01\0\0\0\0\0\0\x0e\x01\0\0\x50\0\0\0\x01\0\0\0\0\0\0\x0e\x01\
+          \x01\x01a\0\0\x09\x01\x01\x02{}\x02\x3c\0\x01\x01x\x01\0\0\0\0\0\0\x0e\x01";
     let rule = StreamRetention { selector: "{}".into(), priority: 1, period: Period::secs(60) };
     let mut own = Limits { retention_stream: vec![rule], retention_size: ByteSize(9), ..Limits::default() };
     own.demote_labels.metadata = vec!["x".into()];
+    own.deletion_mode = DeletionMode::FilterOnly;
     let defaults = Limits { retention_period: Period::secs(30), ..Limits::default() };
     let configured = Configured::new(&LimitsTable::with_tenants(defaults, [(tenant("a"), own)]), 80);
     let mut record = RetentionRecord::default();
