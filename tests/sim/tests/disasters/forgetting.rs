@@ -44,7 +44,7 @@ enum Victims {
 #[derive(Clone, Copy, Debug)]
 enum Memory {
     Nothing,
-    /// Each object is kept, gone, cut short or an earlier version.
+    /// Each object is kept, gone, cut short, corrupt or an earlier version.
     Anything,
     /// Like `Anything`, but the catalog is kept. It then references objects that are gone.
     Catalog,
@@ -137,7 +137,10 @@ fn forget(cluster: &Cluster, versions: &[Content], memory: Memory) -> Result<()>
         match fate {
             0 => bucket.reset(key, synced.get(key))?,
             1 => bucket.reset(key, versions[environment.below(versions.len())].get(key))?,
-            2 if current.contains_key(key) => bucket.damage(key, Damage::CutShort, environment.below(usize::MAX))?,
+            2 if current.contains_key(key) => {
+                let place = environment.below(usize::MAX);
+                bucket.damage(key, [Damage::CutShort, Damage::FlippedBit][place % 2], place / 2)?;
+            }
             _ => {}
         }
     }

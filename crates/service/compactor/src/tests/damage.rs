@@ -3,7 +3,7 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use bytes::Bytes;
-use skald_catalog::{CommitId, Extent, LossRecord, LossState, LossSubject, Root};
+use skald_catalog::{CommitId, Extent, LossRecord, LossState, LossSubject, Root, keys};
 use skald_limits::Period;
 use skald_model::{Timestamp, Writer};
 use skald_ring::{INGESTER_RING, Instance, LostLog, State};
@@ -298,6 +298,40 @@ async fn a_merge_is_made_again_without_the_folds_and_roots_before_it() {
         }
         assert_eq!(cluster.round().await, [LossState::Healed], "{loses_roots}");
         assert_eq!(cluster.rows().await, "t1 t2");
+    }
+}
+
+/// A store may keep the size of an object, and lose its content.
+#[tokio::test]
+async fn outputs_with_intact_footers_are_made_again_also_after_the_recovery_of_their_root() {
+    for cuts_roots in [false, true] {
+        let cluster = Cluster::new();
+        cluster.flush_all("a", 1, &[line("t", 1)]).await;
+        cluster.round().await;
+        let mut synced = Vec::new();
+        for prefix in ["seg/", "cat/0/r/"] {
+            synced.extend(cluster.catalog.list_all(prefix).await.unwrap().into_iter().map(|meta| meta.key));
+        }
+        let root_copy = cluster.catalog.store().get(&keys::root_copy_key(0)).await.unwrap();
+        cluster.flush_all("a", 2, &[line("t", 2)]).await;
+        cluster.round().await;
+        for (prefix, harm) in [("seg/", Some(FIRST_PAGE)), ("cat/0/r/", cuts_roots.then_some(Harm::Cut))] {
+            for meta in cluster.catalog.list_all(prefix).await.unwrap() {
+                if let Some(harm) = harm.filter(|_| !synced.contains(&meta.key)) {
+                    cluster.harm(&meta.key, harm).await;
+                }
+            }
+        }
+        cluster.catalog.store().put(&keys::root_copy_key(0), root_copy).await.unwrap();
+        // The next merge reads the damaged objects.
+        cluster.flush_all("a", 3, &[line("t", 3)]).await;
+        cluster.round().await;
+        let states = cluster.round().await;
+        assert!(
+            !states.is_empty() && states.iter().all(|state| *state == LossState::Healed),
+            "{cuts_roots}: {states:?}"
+        );
+        assert_eq!(cluster.rows().await, "t1 t2 t3", "{cuts_roots}");
     }
 }
 

@@ -9,8 +9,10 @@ use std::{
 use futures::{StreamExt, TryStreamExt, future::BoxFuture, stream};
 use skald_blob::{BlobError, NOT_SERVED};
 use skald_model::{CommitVector, TenantId, Timestamp, imported};
+use skald_runtime::blocking;
 
 use crate::{
+    audit::matches_checksums,
     client::{Catalog, READS_MAX},
     error::CatalogError,
     keys,
@@ -18,6 +20,13 @@ use crate::{
     state::{Content, Entry, EntryKey, Root},
     view::LogObject,
 };
+
+/// The part of a folded copy that is read to find out whether it is lost too.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Depth {
+    Footer,
+    Whole,
+}
 
 impl Catalog {
     /// Returns sections that hold all rows of `entries`, which `root` references in one object. Returns `None` if there
@@ -28,40 +37,54 @@ impl Catalog {
     /// # Errors
     /// If the bucket fails.
     pub async fn copies(&self, root: &Root, entries: &[Entry]) -> Result<Option<Vec<Entry>>, CatalogError> {
-        match self.try_copies(root, entries).await {
+        match self.copies_to(Depth::Footer, root, entries).await {
             Err(error) if error.is_not_served() => Ok(None),
             found => found,
         }
     }
 
-    /// Like [`Self::copies`], for a caller that must know whether they are gone for good.
+    /// Like [`Self::copies`], for a caller that must know whether they are gone for good. It checks the pages of folded
+    /// copies, since a store may keep the size of an object and lose its content.
     ///
     /// # Errors
     /// If the bucket fails, or does not serve an object that leads to the copies.
     pub async fn try_copies(&self, root: &Root, entries: &[Entry]) -> Result<Option<Vec<Entry>>, CatalogError> {
-        match self.find_copies(root, entries).await {
+        self.copies_to(Depth::Whole, root, entries).await
+    }
+
+    async fn copies_to(
+        &self,
+        depth: Depth,
+        root: &Root,
+        entries: &[Entry],
+    ) -> Result<Option<Vec<Entry>>, CatalogError> {
+        match self.find_copies(depth, &root.consumed, root, entries).await {
             Err(CatalogError::Blob(BlobError::NotFound { .. }) | CatalogError::Format { .. }) => Ok(None),
             found => found,
         }
     }
 
     /// A store that forgets its last writes may lose a merge together with the fold before it. So a folded input that is
-    /// lost too is replaced by its own copies.
+    /// lost too is replaced by its own copies. `consumed` has the positions of the newest root.
     fn find_copies<'a>(
         &'a self,
+        depth: Depth,
+        consumed: &'a CommitVector,
         root: &'a Root,
         entries: &'a [Entry],
     ) -> BoxFuture<'a, Result<Option<Vec<Entry>>, CatalogError>> {
         Box::pin(async move {
             let Some((before, after)) = self.roots_around(root, entries).await? else { return Ok(None) };
-            let Some(inputs) = self.inputs_between(&before, &after, entries).await? else { return Ok(None) };
+            let Some(inputs) = self.inputs_between(&before, &after, consumed, entries).await? else { return Ok(None) };
             let Some(selected) = select_copies(entries, &inputs) else { return Ok(None) };
             let mut by_object: BTreeMap<Arc<str>, Vec<Entry>> = BTreeMap::new();
             selected.into_iter().for_each(|copy| by_object.entry(copy.object.clone()).or_default().push(copy));
             let mut copies = BTreeMap::new();
             for (object, mut sections) in by_object {
-                if keys::created_at(&object).is_some() && self.is_lost(&object).await? {
-                    let Some(earlier) = self.find_copies(&before, &sections).await? else { return Ok(None) };
+                if keys::created_at(&object).is_some() && self.is_lost(depth, &object, &sections).await? {
+                    let Some(earlier) = self.find_copies(depth, consumed, &before, &sections).await? else {
+                        return Ok(None);
+                    };
                     sections = earlier;
                 }
                 copies.extend(sections.into_iter().map(|copy| (copy.key(), copy)));
@@ -70,8 +93,14 @@ impl Catalog {
         })
     }
 
-    async fn is_lost(&self, object: &str) -> Result<bool, CatalogError> {
+    async fn is_lost(&self, depth: Depth, object: &str, entries: &[Entry]) -> Result<bool, CatalogError> {
         Ok(match self.read_footer(object).await? {
+            LogRead::Found(_) if depth == Depth::Whole => {
+                let body = self.store().get(object).await?;
+                let sections: Vec<_> = entries.iter().map(|entry| entry.section.clone()).collect();
+                // If the check cannot run, the rewrite finds any damage.
+                blocking(move || !matches_checksums(&sections, &body)).await.unwrap_or(false)
+            }
             LogRead::Found(_) => false,
             LogRead::Absent => true,
             LogRead::Corrupt(cause) => cause != NOT_SERVED,
@@ -79,14 +108,31 @@ impl Catalog {
     }
 
     /// The sections in the windows of `entries` that were removed or consumed between the two roots.
+    ///
+    /// The recovery of a lost root adds the outputs of the forgotten commits, and takes none of their inputs. These are
+    /// among the sections of `before` and the flushed objects that the outputs name, up to `consumed`.
     async fn inputs_between(
         &self,
         before: &Root,
         after: &Root,
+        consumed: &CommitVector,
         entries: &[Entry],
     ) -> Result<Option<Vec<Entry>>, CatalogError> {
-        let Some(mut inputs) = self.consumed_between(before, after).await? else { return Ok(None) };
-        let kept = self.entries_beside(after, entries).await?;
+        let roots = keys::roots_prefix(self.shard());
+        let mut new_losses = after.losses.iter().filter(|loss| before.loss(&loss.subject).is_none());
+        let is_recovery = new_losses.any(|loss| loss.subject.object().is_some_and(|key| key.starts_with(&roots)));
+        let mut through = after.consumed.clone();
+        let mut kept = BTreeMap::new();
+        if is_recovery {
+            for (writer, seq) in entries.iter().flat_map(|entry| entry.section.sources.iter()) {
+                if consumed.get(writer) > 0 {
+                    through.raise(writer, seq.min(consumed.get(writer)));
+                }
+            }
+        } else {
+            kept = self.entries_beside(after, entries).await?;
+        }
+        let Some(mut inputs) = self.flushed_between(&before.consumed, &through).await? else { return Ok(None) };
         let earlier = self.entries_beside(before, entries).await?;
         inputs.extend(earlier.into_iter().filter(|(key, _)| !kept.contains_key(key)).map(|(_, entry)| entry));
         Ok(Some(inputs))
@@ -135,11 +181,15 @@ impl Catalog {
         Ok(found.map(|entry| (entry.key(), entry.clone())).collect())
     }
 
-    /// The sections that `after` has consumed and `before` has not. `None` if one of their objects is unreadable.
-    async fn consumed_between(&self, before: &Root, after: &Root) -> Result<Option<Vec<Entry>>, CatalogError> {
+    /// The flushed sections after the positions `before`, and up to `through`. `None` if one of their objects is unreadable.
+    async fn flushed_between(
+        &self,
+        before: &CommitVector,
+        through: &CommitVector,
+    ) -> Result<Option<Vec<Entry>>, CatalogError> {
         let mut objects: Vec<Arc<str>> = Vec::new();
-        for (writer, last) in after.consumed.iter() {
-            objects.extend((before.consumed.get(writer) + 1..=last).map(|seq| keys::log_key(writer, seq).into()));
+        for (writer, last) in through.iter() {
+            objects.extend((before.get(writer) + 1..=last).map(|seq| keys::log_key(writer, seq).into()));
         }
         let reads =
             stream::iter(objects).map(|key| async move { self.read_footer(&key).await.map(|read| (key, read)) });
