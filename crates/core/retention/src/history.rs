@@ -72,6 +72,11 @@ pub struct History {
 }
 
 impl History {
+    /// The history of settings that have been in force for longer than the delay.
+    pub fn settled(rules: RuleSet) -> Self {
+        Self { current: Some(rules), replaced: Vec::new() }
+    }
+
     /// Notes that `configured` is set `now`, and forgets the rule sets whose delay is over.
     pub fn observe(&mut self, configured: &RuleSet, now: Moment) {
         if self.current.as_ref() != Some(configured) {

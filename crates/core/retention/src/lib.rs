@@ -22,6 +22,7 @@ mod record;
 mod request;
 mod rule_set;
 mod rules;
+mod shortening;
 mod trusted_time;
 mod visible;
 

@@ -52,7 +52,7 @@ pub struct RetentionRecord {
 impl RetentionRecord {
     /// The record of a cluster that has had these settings for longer than the delay.
     pub fn settled(configured: &Configured) -> Self {
-        let history = |rules: &RuleSet| History { current: Some(rules.clone()), replaced: Vec::new() };
+        let history = |rules: &RuleSet| History::settled(rules.clone());
         let tenants = configured.tenants.iter().map(|(tenant, rules)| (tenant.clone(), history(rules))).collect();
         Self { defaults: history(&configured.defaults), tenants, disk: history(&configured.disk) }
     }

@@ -2,8 +2,6 @@
 
 use skald_limits::{DeletionMode, Limits, Period, StreamRetention};
 
-use crate::{Keep, Retention};
-
 /// The retention settings of one tenant. Under the default, no row expires.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RuleSet {
@@ -28,28 +26,6 @@ impl RuleSet {
         Self { period: limits.retention_period, streams, metadata, size: limits.retention_size.bytes(), keeps_deleted }
     }
 
-    /// Returns true if these settings may remove a row that the `earlier` ones keep.
-    pub(crate) fn may_shorten(&self, earlier: &Self) -> bool {
-        (earlier.keeps_deleted && !self.keeps_deleted)
-            || self.lowers_size(earlier)
-            || self.shortened_period(earlier).is_some()
-    }
-
-    /// Returns true if the size is below the `earlier` one.
-    pub fn lowers_size(&self, earlier: &Self) -> bool {
-        larger_size(self.size, earlier.size) != self.size
-    }
-
-    /// Returns the shortest period that these settings may give a row to which the `earlier` ones give a longer one.
-    pub fn shortened_period(&self, earlier: &Self) -> Option<Keep> {
-        match (Retention::of_rule_set(self), Retention::of_rule_set(earlier)) {
-            (Ok(later), Ok(earlier)) => later.shortened_period(&earlier),
-            // A selector that a later release rejects may have kept any row.
-            (Ok(later), Err(_)) => Some(later.shortest()).filter(|keep| *keep != Keep::Forever),
-            (Err(_), _) => Some(Keep::SHORTEST),
-        }
-    }
-
     /// Returns settings without selectors that keep every row which `self` or `other` keeps.
     pub(crate) fn covering(&self, other: &Self) -> Self {
         let of_streams = self.streams.iter().chain(&other.streams).map(|rule| rule.period);
@@ -61,7 +37,7 @@ impl RuleSet {
 
 /// Zero, which means forever, is the longest.
 pub(crate) fn longer_period(a: Period, b: Period) -> Period {
-    if Keep::from_period(a.0) >= Keep::from_period(b.0) { a } else { b }
+    if a.is_zero() || b.is_zero() { Period::ZERO } else { Period(a.0.max(b.0)) }
 }
 
 /// Zero, which sets no limit, is the largest.

@@ -36,8 +36,8 @@ pub struct SyslogListener {
     /// Default `UTC`. Timestamps without a time zone are read in this one, such as `Europe/Berlin`.
     pub timezone: String,
     /// Default `true`. If true, a message keeps its own timestamp where that is plausible. If false, it always gets the
-    /// time of receipt. A timestamp beyond `retention_period` is replaced only once the process has had that period for
-    /// 24 hours. Until then, such a message is hidden.
+    /// time of receipt. A timestamp beyond `retention_period` is replaced too, but by a period that was shortened while the
+    /// process runs, or is below a day, only after 24 hours. Until then, such a message is hidden.
     pub use_incoming_timestamp: bool,
     /// Default `false`. If true, the syslog header moves from the line to the structured metadata `syslog_header`, so
     /// that parsers such as `json` can read the line.

@@ -65,7 +65,12 @@ impl ObservedPeriod {
     /// Returns the age at which lines may be removed, if there is one.
     fn observe(&mut self, period: Period, now: Timestamp) -> Option<Duration> {
         let now = Moment { trusted: now, delay_end: now.later_by(RETENTION_DELAY) };
-        self.0.observe(&RuleSet { period, ..RuleSet::default() }, now);
+        let rules = RuleSet { period, ..RuleSet::default() };
+        // If every start began a delay, a sender with a wrong clock would lose a day of lines after each restart.
+        if self.0.current().is_none() && period >= Period::days(1) {
+            self.0 = History::settled(rules.clone());
+        }
+        self.0.observe(&rules, now);
         match self.0.longest_period() {
             Keep::For(period) => Some(period),
             Keep::Forever => None,
@@ -131,12 +136,14 @@ mod tests {
     fn a_shorter_period_counts_after_a_day() {
         let mut observed = ObservedPeriod::default();
         // hour, configured days | days of removal
-        for (hour, days, expect) in
-            [(0, 30, None), (23, 30, None), (24, 30, Some(30)), (25, 2, Some(30)), (49, 2, Some(2)), (50, 9, Some(9))]
-        {
+        for (hour, days, expect) in [(0, 30, Some(30)), (25, 2, Some(30)), (49, 2, Some(2)), (50, 9, Some(9))] {
             let age = observed.observe(Period::days(days), Timestamp::from_secs(hour * 3600));
             assert_eq!(age, expect.map(|days| Period::days(days).0), "{hour}");
         }
+
+        let (mut observed, short) = (ObservedPeriod::default(), Period::hours(6));
+        let ages = [0, 23, 24].map(|hour| observed.observe(short, Timestamp::from_secs(hour * 3600)));
+        assert_eq!(ages, [None, None, Some(short.0)], "a period below a day at the start");
     }
 
     #[test]
