@@ -71,6 +71,12 @@ async fn pending_id(compactor: &Compactor) -> String {
     preview(compactor).await["tenants"][0]["pending"][0]["change"].as_str().unwrap().to_owned()
 }
 
+/// Starts the only compactor of the ring. Any other would clear the series of the alert in its next round.
+fn leader(site: &Site, registry: &mut Registry) -> Arc<Compactor> {
+    site.cluster.rings.send_replace(Arc::new(rings(&[PROTOCOL])));
+    site.cluster.start("m0", true, registry)
+}
+
 /// The series from which the alert fires.
 fn alerts(registry: &Registry) -> Vec<String> {
     let mut text = String::new();
@@ -121,7 +127,7 @@ async fn every_shortening_is_announced_and_removes_after_a_day_unless_it_is_undo
             *site.cluster.limits.lock() = right.clone();
             begin_delays(&mut site).await;
             let mut registry = Registry::default();
-            let compactor = site.cluster.start("c", true, &mut registry);
+            let compactor = leader(&site, &mut registry);
             change(&mut site.cluster.limits.lock());
             run(&site, &compactor, 23).await;
             assert_eq!(site.rows().await, site.written, "{number}");
@@ -201,7 +207,7 @@ async fn everything_stays_for_a_day_without_a_record_and_only_turning_retention_
             None => run(&site, &site.cluster.compactor_with(false), 30).await,
         }
         let mut registry = Registry::default();
-        let compactor = site.cluster.start("c", true, &mut registry);
+        let compactor = leader(&site, &mut registry);
         run(&site, &compactor, 23).await;
         assert_eq!(site.rows().await, site.written, "{harm:?}");
         assert_eq!(alerts(&registry).is_empty(), harm.is_some());
@@ -328,7 +334,7 @@ async fn a_rule_that_matches_no_row_alerts_nobody_and_suspends_no_size() {
         site.cluster.config.retention_delay = RETENTION_DELAY;
         *site.cluster.limits.lock() = changed;
         let mut registry = Registry::default();
-        site.cluster.start("c", true, &mut registry).run_now().await.unwrap();
+        leader(&site, &mut registry).run_now().await.unwrap();
         assert_eq!(hidden_before(&site).await, Some(days_ago(2) + 1), "{is_size_pending}");
         assert_eq!(site.rows().await, site.written[if is_size_pending { 0 } else { 2 }..]);
         assert_eq!(alerts(&registry).len(), usize::from(is_size_pending));
@@ -361,7 +367,7 @@ async fn the_return_from_a_longer_period_alerts_only_if_that_has_gathered_old_ro
         site.round().await;
         set_period(&site, Period::hours(36));
         let mut registry = Registry::default();
-        let compactor = site.cluster.start("c", true, &mut registry);
+        let compactor = leader(&site, &mut registry);
         compactor.run_now().await.unwrap();
         assert_eq!(preview(&compactor).await["tenants"][0]["pending"][0]["cause"], cause);
         assert_eq!(alerts(&registry).is_empty(), cause == "undone");
@@ -375,7 +381,7 @@ async fn requests_that_only_hid_rows_remove_them_a_day_after_the_mode_changes() 
     site.cluster.limits.lock().deletion_mode = DeletionMode::FilterOnly;
     begin_delays(&mut site).await;
     let mut registry = Registry::default();
-    let compactor = site.cluster.start("c", true, &mut registry);
+    let compactor = leader(&site, &mut registry);
     assert_eq!(delete_api(&compactor, "POST", "start=1000000000&query={app=%22x%22}").await.0, 204);
     site.cluster.limits.lock().deletion_mode = DeletionMode::FilterAndDelete;
     run(&site, &compactor, 23).await;
