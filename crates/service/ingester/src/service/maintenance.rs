@@ -12,6 +12,9 @@ use skald_wal::SyncMode;
 use super::Ingester;
 use crate::settings::{DiskSpace, TICKS_AT_REST};
 
+/// Room that the WAL needs whatever `disk_full_threshold` says: its reserve, its manifest, and whole blocks for small files.
+const WORKING_BYTES: u64 = 1 << 20;
+
 /// Ticks between sweeps for idle streams and closed live tails. A sweep visits all of them.
 const TICKS_PER_SWEEP: u32 = 30;
 
@@ -116,7 +119,7 @@ impl Ingester {
             let (usage, dir) = (self.disk_usage.clone(), self.shared.dir.clone());
             let measured = blocking(move || (usage(), dir.kept_size()));
             let (space, (files, bytes)) = measured.await.expect("the disk check does not panic");
-            let is_short = self.shared.settings.keeps_too_much(files, bytes, space);
+            let is_short = self.shared.settings.keeps_too_much(files, bytes + WORKING_BYTES, space);
             if !is_short || !(self.shared.replication.give_way().await || self.flushed.give_way().await) {
                 return space;
             }
