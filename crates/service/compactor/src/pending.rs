@@ -101,8 +101,9 @@ impl<'a> Change<'a> {
             let is_undone = *cause == Cause::Undone;
             if let Some(periods) = periods {
                 all.push((change(*cause), Some((periods.clone(), *until))));
-                let before_change = until.earlier_by(RETENTION_DELAY + EXPIRY_LAG);
-                all.extend(is_undone.then(|| (change(Cause::Changed), Some((periods.clone(), before_change)))));
+                // A row that the change has hidden may expire under the earlier period too, before the delay ends.
+                let (cause, lag) = if is_undone { (Cause::Changed, EXPIRY_LAG) } else { (*cause, Duration::ZERO) };
+                all.push((change(cause), Some((periods.clone(), until.earlier_by(RETENTION_DELAY + lag)))));
             }
             if let Some(cutoff) = pending_cutoff.filter(|_| self.current.lowers_size(rules)) {
                 let is_new = is_undone && hides_most(content, tenant, cutoff);
@@ -139,7 +140,7 @@ fn suspects(record: &RetentionRecord, content: &Content, pending_cutoffs: &Cutof
     all
 }
 
-/// Returns the changes of `record` under which rows of `content` go when their delay ends, ordered by cause and time.
+/// Returns the changes of `record` that hide rows of `content` before their delay ends, ordered by cause and time.
 /// `pending_cutoffs` tell which tenants exceed a pending size.
 pub(crate) async fn find(
     kept: &KeptRows,
