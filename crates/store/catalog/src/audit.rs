@@ -21,7 +21,7 @@ use skald_segment::{SectionEntry, SectionKey};
 
 pub use self::{
     finding::{Loss, LossKind},
-    object::{LiveObject, ObjectCheck, check_object, matches_checksums},
+    object::{LiveObject, ObjectCheck, check_object},
 };
 use crate::{
     client::Catalog,

@@ -11,6 +11,7 @@
 //! Each module imports only those above it, and `error`. These do no I/O:
 //!
 //! - [`keys`]: object keys in the bucket.
+//! - `checksums`: a check of an object that decodes no page.
 //! - `state`: a [`Root`] with all that it stores, and the [`Change`] that leads to the next one.
 //! - `view`: the sections visible to a reader, and the log positions that they cover.
 //! - `plan`: the plans of folds, merges, seals and garbage collection.
@@ -27,6 +28,7 @@
 //! Not here: merging rows (`segment`, `compactor`), serving views (`index-gateway`), deleting objects (`compactor`).
 
 mod audit;
+mod checksums;
 mod client;
 mod error;
 pub mod keys;
@@ -38,7 +40,8 @@ mod repair;
 mod state;
 mod view;
 
-pub use audit::{Audit, LiveObject, Loss, LossKind, ObjectCheck, Overlap, Role, check_object, matches_checksums};
+pub use audit::{Audit, LiveObject, Loss, LossKind, ObjectCheck, Overlap, Role, check_object};
+pub use checksums::matches_checksums;
 pub use client::{COMMITS_MAX, Capacity, Catalog, RootCursor, RootOutcome, Stored, format_range};
 pub use error::CatalogError;
 pub use keys::{SHARD_ZERO, Shard};

@@ -12,7 +12,7 @@ use skald_model::{CommitVector, TenantId, Timestamp, imported};
 use skald_runtime::blocking;
 
 use crate::{
-    audit::matches_checksums,
+    checksums::matches_checksums,
     client::{Catalog, READS_MAX},
     error::CatalogError,
     keys,
