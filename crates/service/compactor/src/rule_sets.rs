@@ -81,7 +81,7 @@ impl RuleSets {
 fn or_forever(tenant: &TenantId, compiled: Result<Retention, SelectorError>) -> Retention {
     compiled.unwrap_or_else(|error| {
         // Limits are validated when they are loaded. If these are invalid anyway, delete nothing.
-        tracing::error!(%tenant, %error, "retention rules cannot be used");
+        tracing::error!(%tenant, %error, "the retention rules of this tenant are invalid, so none of its lines is removed; correct retention_stream");
         Retention::forever()
     })
 }

@@ -209,7 +209,7 @@ impl Flushed {
         }
         let dir = self.parts.dir.clone();
         if let Err(error) = blocking(move || dir.release_flushed(&released)).await.expect("releasing does not panic") {
-            tracing::warn!(%error, "cannot note the removal of flushed files");
+            tracing::warn!(%error, "the WAL's list of flushed files could not be written; no line is lost, but check the ingester's disk");
         }
     }
 

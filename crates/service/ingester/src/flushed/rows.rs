@@ -61,7 +61,7 @@ impl Rows {
         let encoding = Encoding { position: position.clone(), run_id, field_columns: false, bytes_max };
         let commit = CommitInfo { position, flush_id: object.flush_id, row_hash: 0, receipts: Vec::new() };
         let encoded = encoding.write_in_memory(inputs, Some(commit));
-        encoded.inspect_err(|error| tracing::warn!(%error, "cannot encode a lost object again")).ok()
+        encoded.inspect_err(|error| tracing::warn!(%error, "a flushed object that the store has lost could not be encoded again, so its lines go into a new object")).ok()
     }
 }
 

@@ -75,7 +75,7 @@ impl Keeper {
                     if is_at_rest { tick * TICKS_AT_REST } else { tick }
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "cannot release or take over kept files yet");
+                    tracing::warn!(%error, "kept WAL files cannot be checked or flushed, and stay on the disk; if this repeats, check the object store");
                     backoff.next_delay()
                 }
             };
@@ -107,7 +107,7 @@ impl Keeper {
     async fn take_over_own(&self) -> Result<(), RoundError> {
         for object in self.flushed.lost() {
             let LogPosition { writer, seq } = &object.position;
-            tracing::warn!(%writer, seq, "readers cannot find a flushed object; its lines are flushed again");
+            tracing::warn!(%writer, seq, "the object store has lost a flushed object; the ingester flushes its lines again from the WAL");
             for (tenant, batches) in self.flushed.read_lost(&object).await?.pushes {
                 self.write_path.store_again(tenant, batches).await?;
             }
