@@ -75,6 +75,8 @@ pub enum Origin {
     /// Lines, as in Loki's API.
     #[default]
     Lines,
+    /// Messages of syslog or the journal. They are lines, and have syslog's severity in the metadata `severity`.
+    Syslog,
     /// OpenTelemetry's records.
     Otlp,
     /// JSON documents. One without a message is its own line.

@@ -194,7 +194,7 @@ impl Admission<'_> {
                 rename_conflicts(&mut buffers.metadata, &demoted);
                 self.out.demoted_lines += 1;
             }
-            let level = checked.level.as_deref().map(|level| (DETECTED_LEVEL, level));
+            let level = checked.level.map(|level| (DETECTED_LEVEL, level));
             let metadata = buffers.metadata.iter().map(|(n, v)| (&**n, *v)).chain(level).chain(demoted.iter().copied());
             let metadata_bytes = metadata.clone().map(|(n, v)| (n.len() + v.len()) as u64).sum::<u64>();
             // A push above the limit is rejected as a whole, so the remaining entries are only counted.

@@ -173,7 +173,7 @@ impl Pass<'_> {
             let entry = &stream.entries[index];
             rule.selector.matches_line(&entry.line, |name| match entries.field(stream, entry, name) {
                 // A document without a message, and a body that is a map, have their fields only in the line.
-                value if value.is_empty() && self.origin != Origin::Lines => {
+                value if value.is_empty() && matches!(self.origin, Origin::Otlp | Origin::Documents) => {
                     str::from_utf8(&entry.line).ok().and_then(|line| json_field(line, name)).unwrap_or(value)
                 }
                 value => value,

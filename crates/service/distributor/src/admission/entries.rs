@@ -7,16 +7,14 @@ use skald_ingestion::displaced_name;
 use skald_limits::Limits;
 use skald_model::{DETECTED_LEVEL, Labels, Timestamp};
 
-use super::level::{LevelDetector, Stated, of_severity_number};
+use super::level::{LevelDetector, StreamLevel};
 use crate::push::{Reason, excerpt};
 
 /// Checks for the entries of one stream.
 pub(crate) struct EntryRules<'l> {
     limits: &'l Limits,
     accepted: AcceptedTimes,
-    levels: Option<&'l LevelDetector<'l>>,
-    /// Level from the stream's labels. If it is a word, lines are not inspected.
-    stream_level: Option<Stated<'l>>,
+    levels: Option<(&'l LevelDetector<'l>, StreamLevel<'l>)>,
     labels: &'l Labels,
 }
 
@@ -24,11 +22,11 @@ pub(crate) struct EntryRules<'l> {
 pub(crate) type Metadata<'a> = Vec<(Cow<'a, str>, &'a str)>;
 
 /// The line and level of an accepted entry.
-pub(crate) struct Checked<'a, 'r> {
+pub(crate) struct Checked<'a> {
     /// The line, truncated if it is too long and the limits allow truncation.
     pub(crate) line: &'a [u8],
     /// Value for [`DETECTED_LEVEL`]. `None` if level detection is off or the entry already has that key.
-    pub(crate) level: Option<Cow<'r, str>>,
+    pub(crate) level: Option<&'a str>,
 }
 
 impl<'l> EntryRules<'l> {
@@ -39,20 +37,22 @@ impl<'l> EntryRules<'l> {
         labels: &'l Labels,
         accepted: AcceptedTimes,
     ) -> Self {
-        let stream_level = levels.and_then(|d| d.of_pairs(labels.iter()));
-        Self { limits, accepted, levels, stream_level, labels }
+        Self { limits, accepted, levels: levels.map(|detector| (detector, detector.of_stream(labels))), labels }
     }
 
     /// Checks `entry` and fills `metadata` with its pairs.
     ///
     /// # Errors
     /// The first check that fails. [`EntryRules::describe`] formats it for the client.
-    pub(crate) fn admit<'a>(
+    pub(crate) fn admit<'a: 'r, 'r>(
         &self,
         stream: &'a PushStream<'a>,
         entry: &'a PushEntry<'a>,
         metadata: &mut Metadata<'a>,
-    ) -> Result<Checked<'a, 'l>, Fault> {
+    ) -> Result<Checked<'r>, Fault>
+    where
+        'l: 'r,
+    {
         self.accepted.check(entry.timestamp).map_err(Fault::Time)?;
         let line = stored_line(&entry.line, self.limits).ok_or(Fault::LineTooLong)?;
         metadata.clear();
@@ -60,8 +60,8 @@ impl<'l> EntryRules<'l> {
             self.check_metadata(stream, entry)?;
             stream.name_metadata(entry, metadata);
         }
-        let detector = self.levels.filter(|_| !metadata.iter().any(|(name, _)| name == DETECTED_LEVEL));
-        let level = detector.map(|detector| self.level(detector, pushed(stream, entry), metadata, line));
+        let is_supplied = metadata.iter().any(|(name, _)| name == DETECTED_LEVEL);
+        let level = if is_supplied { None } else { self.level(stream, entry, &*metadata, line) };
         Ok(Checked { line, level })
     }
 
@@ -76,44 +76,29 @@ impl<'l> EntryRules<'l> {
         if let Some((_, value)) = stream.metadata_of(entry).find(|(own, _)| stored_name(own) == name) {
             return Cow::Borrowed(value);
         }
-        match (self.levels.filter(|_| name == DETECTED_LEVEL), self.stream_level) {
-            (None, _) => Cow::Borrowed(""),
-            (Some(_), Some(Stated::Word(level))) => Cow::Borrowed(level),
-            (Some(detector), _) => {
-                let mut metadata = Metadata::new();
-                stream.name_metadata(entry, &mut metadata);
-                self.level(detector, pushed(stream, entry), &metadata, &entry.line)
-            }
+        if name != DETECTED_LEVEL {
+            return Cow::Borrowed("");
         }
+        let mut metadata = Metadata::new();
+        stream.name_metadata(entry, &mut metadata);
+        self.level(stream, entry, &metadata, &entry.line).unwrap_or_default().into()
     }
 
-    fn level<'p>(
+    /// Returns `None` if level detection is off.
+    fn level<'a>(
         &self,
-        detector: &LevelDetector<'_>,
-        pushed: impl Iterator<Item = (&'p str, &'p str)> + Clone,
-        metadata: &Metadata<'_>,
+        stream: &'a PushStream<'a>,
+        entry: &PushEntry<'a>,
+        metadata: &Metadata<'a>,
         line: &[u8],
-    ) -> Cow<'l, str> {
-        let pairs = || metadata.iter().map(|(name, value)| (&**name, *value));
-        let stated = match self.stream_level {
-            Some(Stated::Word(level)) => return Cow::Borrowed(level),
-            None if metadata.is_empty() => return Cow::Borrowed(detector.of_line(line)),
-            number => number.or_else(|| detector.of_pairs(pairs())),
-        };
-        let of_others = || match pairs().find(|(name, _)| *name == "severity_number") {
-            Some((_, number)) => of_severity_number(number),
-            None => detector.of_entry(pushed, line),
-        };
-        match stated {
-            Some(Stated::Word(level)) => {
-                detector.of_journal_text(pairs(), line).map_or_else(|| Cow::Owned(level.to_owned()), Cow::Borrowed)
-            }
-            Some(Stated::Number) => {
-                let all = self.labels.iter().chain(pairs());
-                Cow::Borrowed(detector.of_numbered_pairs(all).unwrap_or_else(of_others))
-            }
-            None => Cow::Borrowed(of_others()),
-        }
+    ) -> Option<&'a str>
+    where
+        'l: 'a,
+    {
+        let (detector, of_stream) = self.levels?;
+        let stored = metadata.iter().map(|(name, value)| (&**name, *value));
+        let pushed = stream.metadata_of(entry).map(|(name, value)| (&**name, &**value));
+        Some(detector.of_entry(of_stream, stored, pushed, line))
     }
 
     fn check_metadata(&self, stream: &PushStream<'_>, entry: &PushEntry<'_>) -> Result<(), Fault> {
@@ -178,11 +163,6 @@ impl<'l> EntryRules<'l> {
             }
         }
     }
-}
-
-/// Returns the metadata of `entry` under the names that it has in the push.
-fn pushed<'a>(stream: &'a PushStream<'a>, entry: &PushEntry<'a>) -> impl Iterator<Item = (&'a str, &'a str)> + Clone {
-    stream.metadata_of(entry).map(|(name, value)| (&**name, &**value))
 }
 
 /// The check that an entry failed. Kept small, because a push may have a million of them.

@@ -1,9 +1,8 @@
 //! Detection of a log line's level, stored as `detected_level`.
 //!
-//! The sources, in order, are: a label or metadata pair with a level name, OpenTelemetry's severity number, a known header,
-//! the start of a stack trace, and the fields (`record`) or the words (`text`) of the line. Fields come from the reader behind
-//! `| fields`. This runs for every pushed line, so `keys` first rules out the lines that need no reading. A number in place of
-//! a word takes a second look at the record: see `numbered`. The text of a journal entry can overrule its priority: see `journal`.
+//! `ranking` has the order of the sources. The other modules find candidates: in labels and metadata (`pairs`), in known
+//! headers (`headers`), in the fields of a record (`record`), and in the words of a text (`text`). Fields come from the reader
+//! behind `| fields`. This runs for every pushed line, so `keys` first rules out the lines that need no reading.
 
 mod delimited;
 mod errors;
@@ -13,6 +12,11 @@ mod journal;
 mod keys;
 mod keyword;
 mod numbered;
+mod pairs;
+mod position;
+#[cfg(test)]
+mod property_tests;
+mod ranking;
 mod record;
 #[cfg(test)]
 mod tests;
@@ -21,11 +25,12 @@ mod traces;
 
 use skald_http_formats::push::Origin;
 use skald_limits::Limits;
-use skald_model::level::{self, SPELLING_BYTES_MAX};
+use skald_model::level::{SPELLING_BYTES_MAX, named};
 
+pub(crate) use self::pairs::StreamLevel;
 use self::{
     keys::Keys,
-    numbered::{Numbered, is_number},
+    ranking::{Found, Source, best_of},
 };
 
 /// Level of lines in which none is found.
@@ -41,33 +46,10 @@ pub(crate) struct LevelDetector<'n> {
     origin: Origin,
 }
 
-/// The value of a level field.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stated<'a> {
-    Word(&'a str),
-    Number,
-}
+/// Names and values, which can be read several times.
+pub(crate) trait Pairs<'k, 'p>: Iterator<Item = (&'k str, &'p str)> + Clone {}
 
-/// A level in the content of a line.
-#[derive(Clone, Copy, Debug)]
-struct Found {
-    level: &'static str,
-    /// True for a word as in `cannot load user info`, which any other sign of a level overrules.
-    is_in_sentence: bool,
-}
-
-impl Found {
-    fn stated(level: &'static str) -> Self {
-        Self { level, is_in_sentence: false }
-    }
-
-    /// The level of a record that shows an error, and may have a `word` for a worse level.
-    fn at_least_error(word: Option<Self>) -> Self {
-        Self::stated(
-            word.map(|word| word.level).filter(|level| ["critical", "fatal"].contains(level)).unwrap_or("error"),
-        )
-    }
-}
+impl<'k, 'p, I: Iterator<Item = (&'k str, &'p str)> + Clone> Pairs<'k, 'p> for I {}
 
 impl<'n> LevelDetector<'n> {
     /// Creates a detector. `names` are the label, metadata and field names that may hold the level, in order of
@@ -81,72 +63,36 @@ impl<'n> LevelDetector<'n> {
         limits.discover_log_levels.then(|| Self::new(&limits.log_level_fields, origin))
     }
 
-    /// Returns the level from the pair with the most preferred name. An unrecognised value is returned unchanged.
-    pub(crate) fn of_pairs<'p>(&self, pairs: impl Iterator<Item = (&'p str, &'p str)>) -> Option<Stated<'p>> {
-        let filled = pairs.filter(|(_, value)| !value.is_empty());
-        let ranked = filled.filter_map(|(name, value)| Some((self.keys.rank(name)?, value)));
-        let (_, value) = ranked.min_by_key(|(rank, _)| *rank)?;
-        Some(stated(value.as_bytes()).unwrap_or(Stated::Word(value)))
-    }
-
-    /// Returns the level that the labels and metadata of a record show, if one of them is a [`Stated::Number`].
-    pub(crate) fn of_numbered_pairs<'p>(
+    /// Returns the level of an entry, or `unknown`. `metadata` has the names that are stored, and `pushed` those in the push.
+    #[inline]
+    pub(crate) fn of_entry<'k, 'p>(
         &self,
-        pairs: impl Iterator<Item = (&'p str, &'p str)>,
-    ) -> Option<&'static str> {
-        let mut record = if self.origin == Origin::Documents { Numbered::of_document() } else { Numbered::default() };
-        for (name, value) in pairs {
-            record.add(name.as_bytes(), value.as_bytes(), 1, self.keys.rank(name).is_some());
-        }
-        record.level()
-    }
-
-    /// Returns the level in `line`, if the `severity` among its metadata is only a default priority of the journal.
-    pub(crate) fn of_journal_text<'p>(
-        &self,
-        pairs: impl Iterator<Item = (&'p str, &'p str)> + Clone,
+        stream: StreamLevel<'p>,
+        metadata: impl Pairs<'k, 'p>,
+        pushed: impl Pairs<'k, 'p>,
         line: &[u8],
-    ) -> Option<&'static str> {
-        let mut priority = journal::Priority::default();
-        pairs.clone().for_each(|(name, value)| priority.add(name.as_bytes(), value.as_bytes()));
-        let is_open = priority.is_default() && self.of_pairs(pairs.filter(|(name, _)| *name != "severity")).is_none();
-        is_open.then(|| Some(self.of_message(line, 0)?.level))?
-    }
-
-    /// Detects the level of an entry whose labels and `metadata` state none. The names are those that were pushed.
-    pub(crate) fn of_entry<'p>(
-        &self,
-        metadata: impl Iterator<Item = (&'p str, &'p str)> + Clone,
-        line: &[u8],
-    ) -> &'static str {
-        match self.origin {
-            Origin::Documents => self.of_document(metadata, line).map_or(UNKNOWN, |found| found.level),
-            Origin::Lines | Origin::Otlp => self.of_line(line),
-        }
-    }
-
-    /// Detects the level from the content of a line. Returns `unknown` if there is none.
-    pub(crate) fn of_line(&self, line: &[u8]) -> &'static str {
-        self.of_message(line, 0).map_or(UNKNOWN, |found| found.level)
+    ) -> &'p str {
+        let found = best_of(self.of_pairs(stream, metadata, pushed.clone()), Source::Header, || match self.origin {
+            Origin::Documents => self.of_document(pushed, line),
+            Origin::Lines | Origin::Syslog | Origin::Otlp => self.of_line(line, 0),
+        });
+        found.map_or(UNKNOWN, |found| found.level)
     }
 
     /// Reads a line that lies within `nesting` other lines.
-    fn of_message(&self, line: &[u8], nesting: usize) -> Option<Found> {
+    fn of_line(&self, line: &[u8], nesting: usize) -> Option<Found<'static>> {
         let line = without_cri_prefix(line);
         if let Some(level) = headers::find(line) {
-            return Some(Found::stated(level));
+            return Some(Source::Header.with(level));
         }
-        let found = match line.trim_ascii_start() {
+        match line.trim_ascii_start() {
             json @ [b'{', rest @ ..] if begins_member(rest) => self.of_json(json, nesting),
-            _ if traces::begins(line) => Some(Found::stated("error")),
-            _ => match self.of_text(line, nesting) {
-                word if word.is_none_or(|word| word.is_in_sentence) && traces::follows(line) => {
-                    Some(Found::at_least_error(word))
-                }
-                found => found,
-            },
-        };
-        found.filter(|found| found.level != UNKNOWN)
+            _ if traces::begins(line) => Some(Source::Header.with("error")),
+            _ => {
+                let found = self.of_text(line, nesting);
+                best_of(found, Source::Error, || traces::follows(line).then(|| Found::of_error(found)))
+            }
+        }
     }
 }
 
@@ -174,30 +120,7 @@ fn after_shape<'a>(text: &'a [u8], shape: &[u8]) -> Option<&'a [u8]> {
     start.iter().zip(shape).all(fits).then_some(rest)
 }
 
-/// Level of an OpenTelemetry severity number. Each level spans four numbers.
-pub(crate) fn of_severity_number(text: &str) -> &'static str {
-    match text.parse::<u8>() {
-        Ok(1..=4) => "trace",
-        Ok(5..=8) => "debug",
-        Ok(9..=12) => "info",
-        Ok(13..=16) => "warn",
-        Ok(17..=20) => "error",
-        Ok(21..=24) => "fatal",
-        _ => UNKNOWN,
-    }
-}
-
-/// Reads the value of a level field.
-fn stated(value: &[u8]) -> Option<Stated<'static>> {
-    if is_number(value) { Some(Stated::Number) } else { of_word(value).map(Stated::Word) }
-}
-
-/// Level of a word, which may have colour codes.
-fn of_word(text: &[u8]) -> Option<&'static str> {
-    normalise(text).or_else(|| keyword::find(text))
-}
-
-/// The canonical name of a level in any spelling and case.
-fn normalise(text: &[u8]) -> Option<&'static str> {
-    level::named(text).or_else(|| text.eq_ignore_ascii_case(UNKNOWN.as_bytes()).then_some(UNKNOWN))
+/// Level that the value of a field states. The value may have colour codes.
+fn of_value(value: &[u8]) -> Option<&'static str> {
+    named(value).or_else(|| keyword::find(value))
 }

@@ -74,8 +74,10 @@ impl Truncation {
         let is_large = bytes(own) + shared_bytes > self.bytes_max;
         match self.origin {
             Origin::Otlp | Origin::Documents => is_long || is_large || entry.metadata_len() > self.pairs_max,
-            Origin::Lines if is_long => has_several_lines(&entry.line),
-            Origin::Lines => is_large && own.iter().any(|(_, value)| has_several_lines(value.as_bytes())),
+            Origin::Lines | Origin::Syslog if is_long => has_several_lines(&entry.line),
+            Origin::Lines | Origin::Syslog => {
+                is_large && own.iter().any(|(_, value)| has_several_lines(value.as_bytes()))
+            }
         }
     }
 

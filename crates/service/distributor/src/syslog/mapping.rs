@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, collections::HashMap, ops::Range, sync::Arc};
 
-use skald_http_formats::push::{Allowance, Pair, PushBody, PushEntry, PushStream, Records};
+use skald_http_formats::push::{Allowance, Origin, Pair, PushBody, PushEntry, PushStream, Records};
 use skald_limits::Limits;
 use skald_model::Timestamp;
 use skald_syslog::{Facility, Message, Severity};
@@ -41,7 +41,7 @@ impl Records for Batch {
     }
 
     fn decode(&self, limits: &Limits, _now: Timestamp, allowance: &Allowance, consume: &mut dyn FnMut(&PushBody<'_>)) {
-        let (listener, mut body) = (&*self.listener, PushBody::default());
+        let (listener, mut body) = (&*self.listener, PushBody { origin: Origin::Syslog, ..PushBody::default() });
         let mut positions: HashMap<Option<Fields<'_>>, usize> = HashMap::new();
         for placed in &self.messages[self.range.clone()] {
             let message = skald_syslog::parse(&placed.received.raw.bytes);

@@ -2,14 +2,14 @@
 //!
 //! The same punctuation occurs in paths, names and markup, so both sides of the word must fit a known form.
 
-use super::{HEADER_BYTES_MAX, SPELLING_BYTES_MAX, UNKNOWN, normalise};
+use super::{HEADER_BYTES_MAX, SPELLING_BYTES_MAX, named};
 
 /// The facilities that BusyBox, OpenWrt and the BSDs write before a severity, without the digit of `local0`.
 const FACILITIES: [&[u8]; 9] =
     [b"kern", b"user", b"mail", b"daemon", b"auth", b"authpriv", b"syslog", b"cron", b"local"];
 
 /// Spellings of levels that, between punctuation, are more often the name or the value of another column.
-const OTHER_WORDS: [&str; 3] = [UNKNOWN, "note", "fail"];
+const OTHER_WORDS: [&str; 2] = ["note", "fail"];
 
 /// Returns the level of the word that starts at `at`, if it is a field of a header.
 #[inline]
@@ -40,7 +40,7 @@ fn split_word(text: &[u8]) -> (&[u8], &[u8]) {
 }
 
 fn of_word(word: &[u8]) -> Option<&'static str> {
-    normalise(word).filter(|_| !OTHER_WORDS.iter().any(|other| word.eq_ignore_ascii_case(other.as_bytes())))
+    named(word).filter(|_| !OTHER_WORDS.iter().any(|other| word.eq_ignore_ascii_case(other.as_bytes())))
 }
 
 /// Rules out source code and prose, such as `case Level.ERROR:`, which have several words and no time.

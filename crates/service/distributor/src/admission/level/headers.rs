@@ -5,11 +5,9 @@ use std::{ops::ControlFlow, sync::LazyLock};
 use memchr::memmem::Finder;
 use skald_logql::stage::line_fields::json;
 
-use super::{HEADER_BYTES_MAX, after_shape, java, keyword, normalise, numbered::of_syslog};
+use super::{HEADER_BYTES_MAX, after_shape, java, keyword, named, numbered::of_syslog};
 
 pub(super) fn find(line: &[u8]) -> Option<&'static str> {
-    // A header within Docker's wrapper also comes before the fields that an agent has added.
-    let line = line.strip_prefix(br#"{"log":""#).unwrap_or(line);
     let level = match line.first()? {
         b'{' => return mongodb(line).or_else(|| nextcloud(line)),
         b'(' => return qbittorrent(line),
@@ -71,7 +69,7 @@ pub(super) fn cloud_native_pg(line: &[u8]) -> Option<&'static str> {
     });
     matches!(logger, b"postgres" | b"pgaudit").then_some(())?;
     // PostgreSQL has `DEBUG1` to `DEBUG5`.
-    normalise(if severity.starts_with(b"DEBUG") { b"debug" } else { severity })
+    named(if severity.starts_with(b"DEBUG") { b"debug" } else { severity })
 }
 
 /// `(W) 2026-03-01T12:00:00 - text`
@@ -163,7 +161,7 @@ fn of_three_letters(name: &[u8; 3]) -> Option<&'static str> {
         b"WAR" => Some("warn"),
         b"FAT" => Some("fatal"),
         b"PNC" => Some("critical"),
-        _ => normalise(name),
+        _ => named(name),
     }
 }
 
@@ -200,7 +198,7 @@ fn of_bracketed(letter: u8) -> Option<&'static str> {
 /// `[2026-03-01 12:00:00,123: ERROR/MainProcess] text`
 fn celery(line: &[u8]) -> Option<&'static str> {
     let rest = after_shape(line, b"[####-##-## ##:##:##,###: ")?;
-    normalise(&rest[..memchr::memchr(b'/', rest)?])
+    named(&rest[..memchr::memchr(b'/', rest)?])
 }
 
 /// `7:M 01 Mar 2026 12:00:00.123 # text`, or before version 3 `[7] 01 Mar 12:00:00 # text`
@@ -259,15 +257,15 @@ fn letter_after_time(line: &[u8]) -> Option<&'static str> {
     is_level.then_some(level)
 }
 
-/// `%LINK-3-UPDOWN: text`, with syslog's severity. Unlike the other headers, it can follow any text.
-pub(super) fn cisco(line: &[u8]) -> Option<&'static str> {
+/// `%LINK-3-UPDOWN: text`, with syslog's severity. Unlike the other headers, it can follow any text, so the
+/// result includes its offset.
+pub(super) fn cisco(line: &[u8]) -> Option<(usize, &'static str)> {
     let (before, code) = line.split_at(memchr::memchr(b'%', &line[..line.len().min(HEADER_BYTES_MAX)])?);
     let rest = skip(&code[1..], |byte| matches!(byte, b'A'..=b'Z' | b'0'..=b'9' | b'_' | b'-'));
     let mut parts = code[..code.len() - rest.len()].rsplitn(3, |byte| *byte == b'-');
     match (rest, parts.next()?, parts.next()?, parts.next()?) {
         ([b':', ..] | [b' ', b':', ..], [_, ..], [digit @ b'0'..=b'7'], [b'%', b'A'..=b'Z', ..]) => {
-            // A word before the code is the level of a program that quotes it.
-            keyword::find(before).or_else(|| of_syslog(digit - b'0'))
+            Some((before.len(), of_syslog(digit - b'0')?))
         }
         _ => None,
     }

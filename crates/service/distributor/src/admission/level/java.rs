@@ -8,7 +8,7 @@
 //! 심각: no stock
 //! ```
 
-use super::{after_shape, normalise};
+use super::{after_shape, named};
 
 /// Limit on the first line of the default format, which has the time, the class and the method.
 const FIRST_LINE_BYTES_MAX: usize = 256;
@@ -25,7 +25,7 @@ pub(super) fn on_second_line(record: &[u8]) -> Option<&'static str> {
     let (first, rest) = record.split_at(memchr::memchr(b'\n', &record[..record.len().min(FIRST_LINE_BYTES_MAX)])?);
     let name = name_before(&rest[1..], b':')?;
     let is_english = matches!(name, b"SEVERE" | b"WARNING" | b"INFO" | b"FINE" | b"FINER" | b"FINEST");
-    let level = if is_english { normalise(name) } else { translated(name) }?;
+    let level = if is_english { named(name) } else { translated(name) }?;
     let time = (0..first.len()).find_map(|at| after_shape(&first[at..], b" ##, #### "))?;
     // The time, the half of the day, the class and the method, whose name is often a level.
     (time.split(|byte| *byte == b' ').count() <= 5).then_some(level)

@@ -112,12 +112,26 @@ impl<'n> Keys<'n> {
         self.has_length(name.len()).then(|| self.names.iter().position(|candidate| candidate == name))?
     }
 
+    /// Returns the position of a field's key among the tenant's names, in any case. [`FIELDS`] follow those names.
+    #[inline]
+    pub(super) fn rank_of_key(&self, key: &[u8]) -> Option<usize> {
+        (self.has_length(key.len()) && self.level_endings.may_end(key)).then_some(())?;
+        let own = self.names.iter().position(|name| name.as_bytes().eq_ignore_ascii_case(key));
+        own.or_else(|| FIELDS.iter().any(|name| name.as_bytes() == key).then_some(self.names.len()))
+    }
+
+    /// Returns the position of a name such as `log.level` that is the path to `key` within `parent`.
+    pub(super) fn rank_of_path(&self, parent: &[u8], key: &[u8]) -> Option<usize> {
+        let is_path = |name: &String| match name.as_bytes().split_at_checked(parent.len()) {
+            Some((outer, [b'.', inner @ ..])) => outer.eq_ignore_ascii_case(parent) && inner.eq_ignore_ascii_case(key),
+            _ => false,
+        };
+        self.has_length(parent.len() + 1 + key.len()).then(|| self.names.iter().position(is_path))?
+    }
+
     #[inline]
     pub(super) fn is_level(&self, key: &[u8]) -> bool {
-        self.has_length(key.len())
-            && self.level_endings.may_end(key)
-            && (self.names.iter().any(|name| name.len() == key.len() && name.as_bytes().eq_ignore_ascii_case(key))
-                || FIELDS.iter().any(|name| name.as_bytes() == key))
+        self.rank_of_key(key).is_some()
     }
 
     fn has_length(&self, len: usize) -> bool {
@@ -144,12 +158,6 @@ impl<'n> Keys<'n> {
     #[inline]
     pub(super) fn may_be_in_pairs(&self, text: &[u8], accepts: impl Fn(Role) -> bool) -> bool {
         has_word_before_equals(text, &self.endings, |key| self.role(key).is_some_and(&accepts))
-    }
-
-    /// Like [`Self::may_be_in_pairs`] for [`Role::Level`], but quicker.
-    #[inline]
-    pub(super) fn may_have_level_pair(&self, text: &[u8]) -> bool {
-        has_word_before_equals(text, &self.level_endings, |key| self.is_level(key))
     }
 }
 

@@ -7,7 +7,12 @@
 //!
 //! A word may follow a terminal colour code: `ESC[31m`, or the same with the escape character encoded by an agent.
 
-use super::{Found, HEADER_BYTES_MAX, delimited, errors::is_real_error, keys, normalise};
+use super::{
+    HEADER_BYTES_MAX, delimited,
+    errors::is_real_error,
+    keys, named,
+    ranking::{Found, Source},
+};
 
 /// Number of offsets checked in one step.
 const LANES: usize = 32;
@@ -116,12 +121,20 @@ const CONTEXT_BYTES_MAX: usize = 256;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Word {
     pub(super) start: usize,
-    pub(super) found: Found,
+    pub(super) level: &'static str,
+    is_in_sentence: bool,
+}
+
+impl Word {
+    /// The finding of a word that is not in a header.
+    pub(super) fn guess(self) -> Found<'static> {
+        if self.is_in_sentence { Source::Sentence } else { Source::Word }.with(self.level)
+    }
 }
 
 /// Returns the level of the first standalone level word.
 pub(super) fn find(line: &[u8]) -> Option<&'static str> {
-    locate(line).map(|word| word.found.level)
+    locate(line).map(|word| word.level)
 }
 
 /// Returns the first standalone level word.
@@ -231,7 +244,7 @@ fn in_context(line: &[u8], start: usize, level: &'static str) -> Option<Word> {
     }
     let is_in_sentence = matches!((before, after), ([.., b'a'..=b'z', b' '], _) | ([], [b' ', b'a'..=b'z', ..]))
         && word.iter().any(u8::is_ascii_lowercase);
-    Some(Word { start, found: Found { level, is_in_sentence } })
+    Some(Word { start, level, is_in_sentence })
 }
 
 /// Returns true for `/search?q=` and `http://host/wiki/Fault_(`.
@@ -287,14 +300,14 @@ fn level_at<const NEAR_START: bool>(line: &[u8], at: usize) -> Option<&'static s
     };
     let is_severe =
         || word == b"SEVERE" && at < HEADER_BYTES_MAX && delimited::is_between_fields(&line[..at], &rest[len..]);
-    if WORDS.iter().any(is) || (NEAR_START && is_marked_word()) || is_severe() { normalise(word) } else { None }
+    if WORDS.iter().any(is) || (NEAR_START && is_marked_word()) || is_severe() { named(word) } else { None }
 }
 
 #[cfg(test)]
 mod tests {
     /// Runs the search both as the processor allows and in portable form.
     fn find(line: &[u8]) -> Option<&'static str> {
-        assert_eq!(super::find(line), super::scan(line).map(|word| word.found.level));
+        assert_eq!(super::find(line), super::scan(line).map(|word| word.level));
         super::find(line)
     }
 

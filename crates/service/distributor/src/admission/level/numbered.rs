@@ -3,7 +3,13 @@
 //! Programs count in both directions, and a `level` may be that of a battery. So a word for the level comes first, and a
 //! number counts only if the other fields show its scale.
 
-use super::{UNKNOWN, journal::Priority, of_word};
+use super::{
+    journal::Priority,
+    ranking::{Found, Source},
+};
+
+/// The rank of a number among fields, which is after every word.
+const ORDER: usize = usize::MAX;
 
 /// Fields of pino and bunyan. None of them is proof on its own.
 const PINO_FIELDS: [&str; 5] = ["msg", "time", "pid", "hostname", "v"];
@@ -25,17 +31,24 @@ const SYSLOG_FIELDS: [&str; 13] = [
     "_transport",
 ];
 
+/// Fields of a Windows event, as agents and PowerShell name them, apart from case and `_`.
+const WINDOWS_FIELDS: [&str; 8] =
+    ["eventid", "channel", "eventrecordid", "providername", "computer", "logname", "recordid", "machinename"];
+
+/// The number of [`WINDOWS_FIELDS`] that show an event. Other programs have a `channel` and an `event_id` too.
+const WINDOWS_FIELDS_MIN: u32 = 3;
+
 /// The evidence in the fields of one record.
 #[derive(Debug, Default)]
 pub(super) struct Numbered {
     /// The first of the outermost numbers, with its depth.
     number: Option<(usize, u8)>,
-    /// The same of the words.
-    word: Option<(usize, &'static str)>,
     /// One bit for each of [`PINO_FIELDS`].
     pino_fields: u8,
     /// Further signs of pino, less any for a format that it seldom writes.
     pino_bonus: i32,
+    /// One bit for each of [`WINDOWS_FIELDS`].
+    windows_fields: u8,
     has_syslog_field: bool,
     has_gelf_version: bool,
     has_host: bool,
@@ -61,13 +74,17 @@ impl Numbered {
     /// Adds a field within `depth` objects. `holds_level` is true for the keys in which levels are looked for.
     pub(super) fn add(&mut self, key: &[u8], value: &[u8], depth: usize, holds_level: bool) {
         self.priority.add(key, value);
-        if holds_level && is_number(value) {
-            let number = str::from_utf8(value).ok().and_then(|digits| digits.parse().ok());
-            keep_outermost(&mut self.number, depth, number);
-        } else if holds_level || is_word_key(key) {
-            keep_outermost(&mut self.word, depth, of_word(value).filter(|level| *level != UNKNOWN));
+        if holds_level {
+            if is_number(value)
+                && self.number.is_none_or(|(outermost, _)| depth < outermost)
+                && let Some(number) = str::from_utf8(value).ok().and_then(|digits| digits.parse().ok())
+            {
+                self.number = Some((depth, number));
+            }
         } else if let Some(bit) = PINO_FIELDS.iter().position(|name| name.as_bytes() == key) {
             self.pino_fields |= 1 << bit;
+        } else if let Some(bit) = WINDOWS_FIELDS.iter().position(|name| spells(key, name)) {
+            self.windows_fields |= 1 << bit;
         } else {
             self.has_syslog_field |=
                 key == b"MESSAGE" || SYSLOG_FIELDS.iter().any(|name| name.as_bytes().eq_ignore_ascii_case(key));
@@ -76,16 +93,15 @@ impl Numbered {
         }
     }
 
-    /// Returns the level, if the fields show one.
-    pub(super) fn level(&self) -> Option<&'static str> {
-        let scaled = self.number.and_then(|(depth, number)| Some((depth, self.on_its_scale(number)?)));
-        // A word in a nested object, such as the severity of a database's error, may describe something else.
-        [self.word, scaled].into_iter().flatten().min_by_key(|(depth, _)| *depth).map(|(_, level)| level)
-    }
-
-    /// Returns true if the level rests on nothing but a default priority of the journal.
-    pub(super) fn has_default_priority(&self) -> bool {
-        self.word.is_none() && self.priority.is_default()
+    /// Returns the level of the number, if the fields show its scale.
+    pub(super) fn found(&self) -> Option<Found<'static>> {
+        let (depth, number) = self.number?;
+        let source = match depth {
+            _ if self.priority.is_default() => Source::JournalDefault,
+            1 => Source::Field,
+            _ => Source::Nested,
+        };
+        Some(source.with(self.on_its_scale(number)?).in_order(ORDER))
     }
 
     fn on_its_scale(&self, number: u8) -> Option<&'static str> {
@@ -93,28 +109,20 @@ impl Numbered {
         // The levels between the tens are the application's own, and rare.
         let signs_min = if number.is_multiple_of(10) { 2 } else { 3 };
         let is_pino = self.pino_fields.count_ones().cast_signed() + self.pino_bonus >= signs_min;
-        of_syslog(number).filter(|_| is_syslog).or(of_pino(number).filter(|_| is_pino))
+        let is_windows = self.windows_fields.count_ones() >= WINDOWS_FIELDS_MIN;
+        // An agent that sends an event as GELF converts its level.
+        let known = of_syslog(number).filter(|_| is_syslog).or(of_windows(number).filter(|_| is_windows));
+        known.or(of_pino(number).filter(|_| is_pino))
     }
 }
 
-fn keep_outermost<T>(kept: &mut Option<(usize, T)>, depth: usize, new: Option<T>) {
-    if new.is_some() && kept.as_ref().is_none_or(|(outermost, _)| depth < *outermost) {
-        *kept = new.map(|new| (depth, new));
-    }
+/// Returns true if `key` is `name`, apart from case and `_`.
+fn spells(key: &[u8], name: &str) -> bool {
+    key.iter().filter(|byte| **byte != b'_').map(u8::to_ascii_lowercase).eq(name.bytes())
 }
 
 pub(super) fn is_number(value: &[u8]) -> bool {
     !value.is_empty() && value.iter().all(u8::is_ascii_digit)
-}
-
-/// Returns whether `key` is one under which loggers put the word beside a number, such as `levelName` or `level_label`.
-fn is_word_key(key: &[u8]) -> bool {
-    let after = |prefix: &str| {
-        let (start, rest) = key.split_at_checked(prefix.len())?;
-        start.eq_ignore_ascii_case(prefix.as_bytes()).then(|| rest.strip_prefix(b"_").unwrap_or(rest))
-    };
-    let rest = after("level").or_else(|| after("severity"));
-    rest.is_some_and(|rest| ["name", "label", "text"].iter().any(|word| rest.eq_ignore_ascii_case(word.as_bytes())))
 }
 
 /// Returns the level of a line that begins as pino's do by default, and the text after its number.
@@ -125,6 +133,17 @@ pub(super) fn of_pino_start(line: &[u8]) -> Option<(&'static str, &[u8])> {
 
 pub(super) fn of_syslog(severity: u8) -> Option<&'static str> {
     ["critical", "critical", "critical", "error", "warn", "info", "info", "debug"].get(usize::from(severity)).copied()
+}
+
+/// Level of an OpenTelemetry severity number. Each level spans four numbers.
+pub(super) fn of_otlp(number: &str) -> Option<&'static str> {
+    let from_zero = number.parse::<usize>().ok()?.checked_sub(1)?;
+    ["trace", "debug", "info", "warn", "error", "fatal"].get(from_zero / 4).copied()
+}
+
+/// Event Viewer shows 0, which the security log has, as information.
+fn of_windows(level: u8) -> Option<&'static str> {
+    ["info", "critical", "error", "warn", "info", "trace"].get(usize::from(level)).copied()
 }
 
 fn of_pino(level: u8) -> Option<&'static str> {

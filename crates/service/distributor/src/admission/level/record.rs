@@ -1,10 +1,4 @@
 //! The level in the fields of a record: a line of JSON, the pairs and the object in a text, or a document.
-//!
-//! In order: a field with one of the tenant's names, a field with another name for a level, a level that the message
-//! states, a field such as `status`, an `error` with a real text, and a level word in a sentence of the message.
-//!
-//! A nested field may describe something else, such as a configuration or the labels of a pod. So the message comes before
-//! one with another name, and the line within `log` also before one at the greatest depth.
 
 use std::{
     cell::Cell,
@@ -17,13 +11,14 @@ use skald_model::escapes;
 use smallvec::SmallVec;
 
 use super::{
-    Found, LevelDetector, Stated, UNKNOWN,
+    LevelDetector, Pairs,
     errors::{is_real_error, without_punctuation},
     headers,
     keys::{self, Role},
     keyword,
     numbered::{self, Numbered, is_number},
-    of_word, stated,
+    of_value,
+    ranking::{Found, Source, best, best_of},
 };
 
 /// Maximum depth of a level or a message (Loki's `log_level_from_json_max_depth`, which counts from 0).
@@ -35,60 +30,77 @@ const NESTING_MAX: usize = 3;
 /// Limit on the messages of one record that are read.
 const MESSAGES_MAX: usize = 4;
 
-/// The first field of each role that says something.
+/// More than a tenant has names, so that the depth of a nested field ranks before its name.
+const NAMES_MAX: usize = 1 << 16;
+
+/// The rank of a name such as `levelname`, which is after the tenant's names.
+const OTHER_NAME: usize = NAMES_MAX - 1;
+
+/// What a field with a text is to its record. A later kind is read only if the earlier kinds show no level.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum TextKind {
+    Message,
+    /// A field such as `body`, which is the message only in some records.
+    Other,
+    Nested,
+}
+
+/// A field that is read as a line.
+struct Text<'a> {
+    kind: TextKind,
+    is_wrapped_line: bool,
+    value: Written<'a>,
+}
+
+/// What the fields of a record have shown so far.
 #[derive(Default)]
 struct Record<'a> {
-    stated: Option<Stated<'static>>,
-    other_level: Option<&'static str>,
-    /// One of the tenant's names at [`DEPTH_MAX`].
-    deep_level: Option<&'static str>,
-    kind: Option<&'static str>,
+    found: Option<Found<'static>>,
+    has_number: bool,
     has_error: bool,
-    wraps_line: bool,
-    /// They are read only if no field states the level.
-    messages: SmallVec<Written<'a>, MESSAGES_MAX>,
+    /// In the order of their kinds.
+    texts: SmallVec<Text<'a>, MESSAGES_MAX>,
+}
+
+impl<'a> Record<'a> {
+    fn add_text(&mut self, text: Text<'a>) {
+        let at = self.texts.partition_point(|other| other.kind <= text.kind);
+        if at < MESSAGES_MAX {
+            self.texts.truncate(MESSAGES_MAX - 1);
+            self.texts.insert(at, text);
+        }
+    }
 }
 
 impl LevelDetector<'_> {
-    /// Returns the level of a record whose members `walk` visits. `own` is the level of its text outside them.
+    /// Returns the level of a record whose members `walk` visits. `own` is what its text outside them shows.
     pub(super) fn of_record<'a>(
         &self,
         walk: impl Fn(&mut VisitMember<'a, '_>),
         mut numbered: Numbered,
-        own: Option<Found>,
+        own: Option<Found<'static>>,
         nesting: usize,
-    ) -> Option<Found> {
-        let mut record = Record::default();
+    ) -> Option<Found<'static>> {
+        let mut record = Record { found: own, ..Record::default() };
         walk(&mut |member| {
             self.note(member, &mut record);
-            if matches!(record.stated, Some(Stated::Word(_))) { Break(()) } else { Continue(()) }
+            // No other field can overrule the tenant's first name.
+            let is_final = matches!(record.found, Some(Found { source: Source::Field, order: 0, .. }));
+            if is_final { Break(()) } else { Continue(()) }
         });
-        let of_messages = || own.or_else(|| record.messages.iter().find_map(|text| self.of_field(*text, nesting)));
-        match record.stated {
-            Some(Stated::Word(level)) => return Some(Found::stated(level)),
-            Some(Stated::Number) => {
-                walk(&mut |member| {
-                    if may_hold_level(&member) {
-                        numbered.add(member.key, member.value.text, member.depth, self.keys.is_level(member.key));
-                    }
-                    Continue(())
-                });
-                if let Some(level) = numbered.level() {
-                    let overruling = if numbered.has_default_priority() { of_messages() } else { None };
-                    return overruling.or(Some(Found::stated(level)));
+        let mut found = record.found;
+        if record.has_number && found.is_none_or(|found| found.source > Source::Field) {
+            walk(&mut |member| {
+                if may_hold_level(&member) {
+                    let depth = if self.rank_of_path(&member).is_some() { 1 } else { member.depth };
+                    numbered.add(member.key, member.value.text, depth, self.keys.is_level(member.key));
                 }
-            }
-            None => {}
+                Continue(())
+            });
+            found = best(found, numbered.found());
         }
-        if let Some(level) = record.other_level.or(if record.wraps_line { None } else { record.deep_level }) {
-            return Some(Found::stated(level));
-        }
-        match (of_messages(), record.deep_level.or(record.kind)) {
-            (Some(found), _) if !found.is_in_sentence => Some(found),
-            (_, Some(level)) => Some(Found::stated(level)),
-            (found, None) if record.has_error => Some(Found::at_least_error(found)),
-            (found, None) => found,
-        }
+        let found = best_of(found, Source::Message, || self.of_texts(&record.texts, nesting));
+        best(found, record.has_error.then(|| Found::of_error(found)))
     }
 
     #[inline]
@@ -96,36 +108,79 @@ impl LevelDetector<'_> {
         let Member { key, parent, value, depth, is_element } = member;
         let role = match self.keys.role(key) {
             Some(Role::Level) => Role::Level,
+            _ if self.rank_of_path(&member).is_some() => Role::Level,
             _ if keys::is_error(parent) => Role::Error,
             Some(role) => role,
             None if matches!(key, b"name" | b"label" | b"value") && self.keys.is_level(parent) => Role::OtherLevel,
             None => return,
         };
-        let level = || of_word(value.text).filter(|level| *level != UNKNOWN);
-        match role {
-            Role::Error => record.has_error = record.has_error || is_real_error(value.text),
-            Role::Kind if depth == 1 + usize::from(is_element) && record.kind.is_none() => {
+        let found = match role {
+            Role::Error => {
+                record.has_error = record.has_error || is_real_error(value.text);
+                return;
+            }
+            Role::Kind if depth == 1 + usize::from(is_element) => {
                 let word = without_punctuation(value.text);
-                record.kind = word.iter().all(u8::is_ascii_alphabetic).then(|| keyword::find(word)).flatten();
+                let level = word.iter().all(u8::is_ascii_alphabetic).then(|| keyword::find(word)).flatten();
+                level.map(|level| Source::Kind.with(level))
             }
-            _ if !may_hold_level(&member) => {}
-            Role::Level if depth == DEPTH_MAX && !is_number(value.text) => {
-                record.deep_level = record.deep_level.or_else(level);
+            _ if !may_hold_level(&member) => return,
+            Role::Level if is_number(value.text) => {
+                record.has_number = true;
+                return;
             }
-            Role::Level if record.stated.is_none() => record.stated = stated(value.text),
-            Role::OtherLevel if depth > 1 && !self.keys.is_level(parent) => record.kind = record.kind.or_else(level),
-            Role::OtherLevel => record.other_level = record.other_level.or_else(level),
-            Role::Text if depth > 1 => {}
-            Role::Message | Role::Text if record.messages.len() < MESSAGES_MAX => {
-                record.wraps_line |= depth == 1 && key == json::WRAPPER_KEY.as_bytes();
-                record.messages.push(value);
+            Role::Level | Role::OtherLevel => of_value(value.text).map(|level| self.ranked(&member, level)),
+            Role::Message => {
+                let kind = if depth == 1 { TextKind::Message } else { TextKind::Nested };
+                let is_wrapped_line = depth == 1 && key == json::WRAPPER_KEY.as_bytes();
+                return record.add_text(Text { kind, is_wrapped_line, value });
             }
-            _ => {}
+            Role::Text if depth == 1 => {
+                return record.add_text(Text { kind: TextKind::Other, is_wrapped_line: false, value });
+            }
+            Role::Text | Role::Kind => return,
+        };
+        record.found = best(record.found, found);
+    }
+
+    /// Returns the position of a name such as `log.level` that is the whole path to `member`.
+    #[inline]
+    fn rank_of_path(&self, member: &Member<'_>) -> Option<usize> {
+        (member.depth == 2).then(|| self.keys.rank_of_path(member.parent, member.key))?
+    }
+
+    /// Returns the finding of a `member` that states `level`.
+    fn ranked(&self, member: &Member<'_>, level: &'static str) -> Found<'static> {
+        let (depth, order) = match (self.rank_of_path(member), self.keys.rank_of_key(member.key)) {
+            (Some(rank), _) => (1, rank),
+            (None, Some(rank)) => (member.depth, rank),
+            // `"level":{"name":"ERROR","no":40}`
+            (None, None) if self.keys.is_level(member.parent) => (member.depth - 1, OTHER_NAME),
+            (None, None) if member.depth == 1 && !member.key.contains(&b'.') => (1, OTHER_NAME),
+            // `config.log_level` is more often a setting.
+            (None, None) => return Source::Kind.with(level),
+        };
+        if depth == 1 {
+            return Source::Field.with(level).in_order(order);
         }
+        Source::Nested.with(level).in_order(depth * NAMES_MAX + order)
+    }
+
+    fn of_texts(&self, texts: &[Text<'_>], nesting: usize) -> Option<Found<'static>> {
+        let of_text = |text: &Text<'_>| {
+            let found = self.of_field(text.value, nesting)?;
+            Some(match text.kind {
+                _ if text.is_wrapped_line => found.within_wrapper(),
+                TextKind::Message | TextKind::Other => found.within(Source::Message),
+                TextKind::Nested => found.within(Source::Nested).in_order(usize::MAX),
+            })
+        };
+        let of_kind = |texts: &[Text<'_>]| texts.iter().map(of_text).fold(None, best);
+        texts.chunk_by(|text, next| text.kind == next.kind).find_map(of_kind)
     }
 
     /// Reads the text of a field as a line.
-    fn of_field(&self, Written { mut text, has_escapes }: Written<'_>, nesting: usize) -> Option<Found> {
+    fn of_field(&self, Written { mut text, has_escapes }: Written<'_>, nesting: usize) -> Option<Found<'static>> {
         if nesting == NESTING_MAX {
             return None;
         }
@@ -135,44 +190,38 @@ impl LevelDetector<'_> {
             escapes::resolve(text, &mut resolved);
             text = &resolved;
         }
-        self.of_message(text, nesting + 1)
+        self.of_line(text, nesting + 1)
     }
 
     /// Returns the level of a line that begins with an object.
-    pub(super) fn of_json(&self, line: &[u8], nesting: usize) -> Option<Found> {
+    pub(super) fn of_json(&self, line: &[u8], nesting: usize) -> Option<Found<'static>> {
         // pino's usual lines need no walk.
         if let Some((level, rest)) = numbered::of_pino_start(line)
             && self.keys.is_level(b"level")
             && !self.keys.may_be_in_json(rest, |role| matches!(role, Role::Level | Role::OtherLevel))
         {
-            return Some(Found::stated(level));
+            return Some(Source::Field.with(level));
         }
         // Serilog's compact format omits the level `info`.
-        let own = line.starts_with(br#"{"@t":"#).then_some(Found::stated("info"));
+        let own = line.starts_with(br#"{"@t":"#).then_some(Source::Default.with("info"));
         if line.trim_ascii_end().ends_with(b"}") && !self.keys.may_be_in_json(line, |_| true) {
             return own;
         }
         let read_bytes = Cell::new(line.len());
         let found = self.of_record(|visit| read_bytes.set(walk(line, visit)), Numbered::of_json(line), own, nesting);
         match found {
-            Some(Found { level: "info", .. }) => headers::cloud_native_pg(line).map(Found::stated).or(found),
+            Some(Found { level: "info", .. }) => {
+                best(found, headers::cloud_native_pg(line).map(|level| Source::Header.with(level)))
+            }
             Some(_) => found,
             // What follows the object, or a mistake in it, is text.
-            None => keyword::locate(&line[read_bytes.get()..]).map(|word| word.found),
+            None => keyword::locate(&line[read_bytes.get()..]).map(keyword::Word::guess),
         }
     }
 
     /// Returns the level of a document. The names of its `fields` have their keys joined by dots.
-    pub(super) fn of_document<'p>(
-        &self,
-        fields: impl Iterator<Item = (&'p str, &'p str)> + Clone,
-        line: &[u8],
-    ) -> Option<Found> {
-        let own = self.of_message(line, 0);
-        // Agents add nested fields, such as the labels of a pod, which know less than the program.
-        if own.is_some_and(|found| !found.is_in_sentence) {
-            return own;
-        }
+    pub(super) fn of_document<'k, 'p>(&self, fields: impl Pairs<'k, 'p>, line: &[u8]) -> Option<Found<'static>> {
+        let own = self.of_line(line, 0).map(Found::within_wrapper);
         let members = fields.map(|(name, value)| {
             let mut keys = name.as_bytes().rsplit(|byte| *byte == b'.');
             let depth = keys.clone().count();

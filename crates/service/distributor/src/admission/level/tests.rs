@@ -1,6 +1,10 @@
 //! Tables of lines and pairs with their levels.
 
-use super::*;
+use super::{pairs::Stated, *};
+
+fn level_of(detector: &LevelDetector<'_>, line: impl AsRef<[u8]>) -> &'static str {
+    detector.of_line(line.as_ref(), 0).map_or(UNKNOWN, |found| found.level)
+}
 
 fn names() -> Vec<String> {
     ["level", "severity", "lvl"].map(str::to_owned).to_vec()
@@ -27,7 +31,7 @@ fn lines() {
         ("plain text", "unknown"),
     ];
     for (line, level) in cases {
-        assert_eq!(detector.of_line(line.as_bytes()), *level, "{line}");
+        assert_eq!(level_of(&detector, &line), *level, "{line}");
     }
 }
 
@@ -137,14 +141,14 @@ fn dialects() {
         ("[farmerror [0;xmerror", "unknown"),
     ];
     for (line, level) in cases {
-        assert_eq!(detector.of_line(line.as_bytes()), *level, "{line}");
+        assert_eq!(level_of(&detector, &line), *level, "{line}");
     }
 }
 
 #[test]
 fn severity_numbers() {
     for (text, level) in [("1", "trace"), ("8", "debug"), ("12", "info"), ("24", "fatal"), ("25", "unknown")] {
-        assert_eq!(of_severity_number(text), level);
+        assert_eq!(numbered::of_otlp(text).unwrap_or(UNKNOWN), level);
     }
 }
 
@@ -162,7 +166,7 @@ fn the_first_configured_name_wins() {
         (&[("levels", "info"), ("lv", "info")], None),
     ];
     for (pairs, expect) in cases {
-        assert_eq!(detector.of_pairs(pairs.iter().copied()), expect, "{pairs:?}");
+        assert_eq!(detector.stated(pairs.iter().copied()), expect, "{pairs:?}");
     }
 }
 
@@ -202,7 +206,7 @@ fn a_number_counts_only_on_a_scale_that_the_line_shows() {
         (r#"{"severity":7,"facility":3}"#, "debug"),
         ("PRIORITY=3 _PID=7", "error"),
     ] {
-        assert_eq!(detector.of_line(line.as_bytes()), level, "{line}");
+        assert_eq!(level_of(&detector, &line), level, "{line}");
     }
 }
 
@@ -212,7 +216,7 @@ fn check(table: &str) {
     let detector = LevelDetector::new(&names, Origin::Lines);
     for row in table.trim().lines() {
         let (level, line) = row.trim().split_once(' ').unwrap();
-        assert_eq!(detector.of_line(line.trim_start().as_bytes()), level, "{line}");
+        assert_eq!(level_of(&detector, line.trim_start()), level, "{line}");
     }
 }
 
@@ -324,7 +328,7 @@ fn check_wrapped(line: &str, level: &str) {
         &format!("stream=stdout log={}", quoted(line)),
         &format!("2026-03-01T12:00:00.123456789Z stderr F {line}"),
     ] {
-        assert_eq!(detector.of_line(line.as_bytes()), level, "{line}");
+        assert_eq!(level_of(&detector, &line), level, "{line}");
     }
 }
 
@@ -404,7 +408,8 @@ fn other_names_of_a_level() {
         error    {"level":{"label":"error"}}
         error    {"msg":"ERROR x","config":{"log_level":"debug"}}
         warn     {"msg":"an error","meta":{"levelname":"WARNING"}}
-        warn     {"message":"ERROR count reset","app":{"log":{"level":"warn"}}}
+        error    {"message":"ERROR x","app":{"log":{"level":"warn"}}}
+        warn     {"message":"it ended with ERROR 7","app":{"log":{"level":"warn"}}}
         error    {"request":{"headers":{"severity":"info"}},"level":"error"}
         "#,
     );
@@ -477,6 +482,91 @@ fn a_stack_trace_is_an_error() {
     }
 }
 
+#[test]
+fn a_header_precedes_the_fields() {
+    check_each_wrapped(
+        r#"
+        error    ERROR cannot apply level=debug
+        error    2026-03-01 12:00:00 error cannot apply level=debug
+        error    2026-03-01 12:00:00 [pid=7][ERROR] cannot apply level=debug
+        error    2026-03-01 12:00:00 pid=7 ERROR cannot apply level=debug
+        error    Mar  1 12:00:00 web shop[7]: ERROR cannot apply {"level":"debug"}
+        info     2026-03-01 12:00:00 - shop.alerts - INFO - received severity=critical
+        info     Mar  1 12:00:00 sw1 81: %SYS-6-LOGGED: ERROR count severity=critical
+        warn     2026-03-01 12:00:00 the peer sent ERROR 7 level=warn
+        warn     error connecting to the peer level=warn
+        warn     Mar  1 12:00:00 debug shop[7]: level=warn
+        warn     ts=1 msg=got ERROR 7 level=warn
+        warn     level=warn ERROR 7
+        warn     msg="%LINK-3-UPDOWN: x" level=warn
+        error    <14>Mar  1 12:00:00 web shop: level=error
+        error    <14>Mar  1 12:00:00 web shop: ERROR cannot apply level=debug
+        error    <11>Mar  1 12:00:00 web kernel: INFO: task blocked
+        info     <14>Mar  1 12:00:00 web shop: the peer sent ERROR 7
+        "#,
+    );
+}
+
+#[test]
+fn fields_rank_by_depth_and_by_the_order_of_the_names() {
+    check_each_wrapped(
+        r#"
+        error    {"labels":{"level":"info"},"level":"error"}
+        error    {"severity":"info","level":"error"}
+        error    {"levelname":"INFO","lvl":"error"}
+        error    severity=critical level=error
+        error    {"level":"gold","severity":"error"}
+        error    {"level":"unknown","msg":"ERROR x"}
+        error    level=gold msg="ERROR x"
+        error    {"a":{"level":"debug"},"levelname":"ERROR"}
+        error    {"a":{"level":"debug"},"msg":"ERROR x"}
+        error    {"a":{"msg":"DEBUG x"},"data":"DEBUG x","msg":"ERROR x"}
+        error    {"a":{"b":{"level":"debug"}},"c":{"severity":"error"}}
+        error    {"a":{"severity":"debug"},"level":50,"time":1,"pid":7}
+        error    {"config.log_level":"debug","msg":"ERROR x"}
+        error    msg="ERROR x" config={"level":"debug"}
+        "#,
+    );
+}
+
+#[test]
+fn an_unknown_word_in_the_header_keeps_the_place_of_the_level() {
+    check_each_wrapped(
+        r#"
+        unknown  2026-03-01 12:00:00.120 UTC [7] LOG:  statement: select 1 where state = 'error'
+        unknown  2026-03-01 12:00:00.120 UTC [7] LOG:  statement: update jobs set level='error', error='x'
+        unknown  2026-03-01 12:00:00.120 UTC [7] ann@shop STATEMENT:  select 'ERROR: x'
+        unknown  2026-03-01 12:00:00.120 UTC [7] DETAIL:  parameters: $1 = '{"level":"error"}'
+        unknown  2026-03-01 12:00:00.120 | SUCCESS  | shop:run:7 - ERROR count reset
+        unknown  2026-03-01 12:00:00,120 - shop - PROGRESS - recovered from the error
+        unknown  [Nest] 7  - 03/01/2026, 12:00:00 PM     LOG [Filter] error handler registered
+        unknown  12:00:00 [success] error count reset
+        unknown  12:00:00 AUDIT user=ann read the error log
+        warn     12:00:00 AUDIT user=ann level=warn
+        warn     12:00:00 AUDIT {"level":"warn"}
+        error    12:00:00 AUDIT ERROR cannot write
+        error    12:00:00 [CONFIG] [main] ERROR cannot read
+        error    12:00:00 - PAYMENTS - ERROR - no card
+        error    12:00:00 | POST | ended with an error
+        info     2026-03-01T12:00:00.123456+00:00 web-1.example.org postgres[81234]: [7-1] NOTICE:  no error
+        "#,
+    );
+}
+
+#[test]
+fn events_of_windows() {
+    for (number, level) in [(0, "info"), (1, "critical"), (2, "error"), (3, "warn"), (4, "info"), (5, "trace")] {
+        for event in [
+            r#"{"channel":"System","computer":"pc1","event_id":7000,"level":#,"levelText":"오류","message":"no error"}"#,
+            r#"{"ProviderName":"x","EventID":7000,"Level":#,"Channel":"System","Message":"Error Reporting runs."}"#,
+            r#"{"Id":7000,"Level":#,"RecordId":7,"LogName":"System","MachineName":"pc1"}"#,
+        ] {
+            check_wrapped(&event.replace('#', &number.to_string()), level);
+        }
+    }
+    check(r#"unknown {"channel":"radio","event_id":7,"level":2}"#);
+}
+
 /// A quadratic search would not end.
 #[test]
 fn long_lines_of_repeated_parts() {
@@ -485,7 +575,7 @@ fn long_lines_of_repeated_parts() {
     for part in ["level=", "\"level=x", "level=\"", "/?=info", "info=", ",\"level\":", "{\"log\":", "l\":", "\n at "] {
         for start in ["", "{\"a\":", "err=0 "] {
             let line = format!("{start}{}", part.repeat(20_000));
-            assert_eq!(detector.of_line(line.as_bytes()), "unknown", "{start}{part}");
+            assert_eq!(level_of(&detector, &line), "unknown", "{start}{part}");
         }
     }
 }

@@ -9,47 +9,80 @@ use skald_logql::stage::line_fields::{
 };
 
 use super::{
-    Found, LevelDetector, Stated, headers,
+    LevelDetector, headers,
     keys::Role,
-    keyword,
+    keyword::{self, Word},
     numbered::{Numbered, of_syslog},
-    stated,
+    of_value,
+    position::{self, Place},
+    ranking::{Found, Source, best, best_of, more_severe},
 };
 
 impl LevelDetector<'_> {
-    pub(super) fn of_text(&self, line: &[u8], nesting: usize) -> Option<Found> {
+    pub(super) fn of_text(&self, line: &[u8], nesting: usize) -> Option<Found<'static>> {
+        let found = self.of_words_and_fields(line, nesting);
+        let Some(priority) = of_priority(line) else { return found };
+        match found {
+            // A sender may give every line `<14>`, but the kernel writes `INFO: task blocked` as an error.
+            Some(header) if header.source == Source::Header => {
+                Some(Source::Header.with(more_severe(priority, header.level)))
+            }
+            _ => best(found, Some(Source::Default.with(priority))),
+        }
+    }
+
+    fn of_words_and_fields(&self, line: &[u8], nesting: usize) -> Option<Found<'static>> {
         let word = keyword::locate(line);
         // Most lines have their level before any field, or have neither.
         let leading = word.filter(|word| is_before_fields(line, word.start));
-        let has_key = match leading {
-            Some(_) => self.keys.may_have_level_pair(line),
-            None => self.keys.may_be_in_pairs(line, |role| !matches!(role, Role::Kind | Role::Text)),
+        let code = headers::cisco(line);
+        let place = leading.map(|word| position::of_level(line, Some(word)));
+        match (place, code) {
+            (Some(Place::Level(level)), _) if word.zip(code).is_none_or(|(word, (start, _))| word.start < start) => {
+                return Some(Source::Header.with(level));
+            }
+            (_, Some((start, level))) if is_before_fields(line, start) => return Some(Source::Header.with(level)),
+            _ => {}
+        }
+        let has_key = self.keys.may_be_in_pairs(line, |role| !matches!(role, Role::Kind | Role::Text));
+        let place = place.or_else(|| (has_key && !starts_with_pair(line)).then(|| position::of_level(line, word)));
+        if place == Some(Place::UnknownWord) {
+            return None;
+        }
+        let found = if has_key && let Some(pair) = self.of_level_pair(line, word.filter(|_| leading.is_none())) {
+            Some(pair)
+        } else if has_key || word.is_some() && leading.is_none() || first_object(line).is_some() {
+            self.of_text_with_fields(&without_colors(line), nesting)
+        } else {
+            leading.filter(|_| place == Some(Place::Missing)).map(Word::guess)
         };
-        let of_pair = if has_key { self.of_level_pair(line) } else { None };
-        if let Some(level) = of_pair.or_else(|| of_priority(line)).or_else(|| headers::cisco(line)) {
-            return Some(Found::stated(level));
-        }
-        if leading.is_some() || word.is_none() && !has_key && first_object(line).is_none() {
-            return leading.map(|word| word.found);
-        }
-        self.of_text_with_fields(&without_colors(line), nesting)
+        best_of(found, Source::Message, || code.map(|(_, level)| Source::Message.with(level)))
     }
 
-    /// Returns the word in the first pair that states the level.
-    fn of_level_pair(&self, line: &[u8]) -> Option<&'static str> {
-        let line = without_colors(line);
-        let layout = Layout::of(&line);
-        let text = &line[layout.free_text..];
+    /// Returns the level in the pair with the most preferred name, unless `word` precedes that pair and may be the header's.
+    fn of_level_pair(&self, line: &[u8], word: Option<Word>) -> Option<Found<'static>> {
+        let plain = without_colors(line);
+        let layout = Layout::of(&plain);
+        let text = &plain[layout.free_text..];
         // A pair within a string of the object is part of its message.
         let end = layout.object.map_or(text.len(), |start| start - layout.free_text);
-        let own = pairs(text).take_while(|(place, _)| place.start < end);
-        match own.filter(|(_, pair)| self.keys.is_level(pair.key)).find_map(|(_, pair)| stated(pair.value.text))? {
-            Stated::Word(level) => Some(level),
-            Stated::Number => None,
+        let mut found = None;
+        for (place, pair) in pairs(text).take_while(|(place, _)| place.start < end) {
+            let Some(rank) = self.keys.rank_of_key(pair.key) else { continue };
+            let Some(level) = of_value(pair.value.text) else { continue };
+            let latest_start = layout.free_text + place.start + line.len() - plain.len();
+            if word.is_some_and(|word| found.is_none() && word.start < latest_start.min(position::BYTES_MAX)) {
+                return None;
+            }
+            found = best(found, Some(Source::Field.with(level).in_order(rank)));
+            if rank == 0 {
+                break;
+            }
         }
+        found
     }
 
-    fn of_text_with_fields<'a>(&self, line: &'a [u8], nesting: usize) -> Option<Found> {
+    fn of_text_with_fields<'a>(&self, line: &'a [u8], nesting: usize) -> Option<Found<'static>> {
         let Layout { request, free_text, object } = Layout::of(line);
         let object = object.map_or(0..0, |start| {
             start..start + json::members(&line[start..], &mut |_| Continue(())).continue_value().unwrap_or(0)
@@ -66,22 +99,30 @@ impl LevelDetector<'_> {
             text[place].fill(b' ');
         }
         let word = keyword::locate(&text);
-        // The first level word of a line is the logger's own, unless a field has it.
-        if let Some(word) = word
-            && !word.found.is_in_sentence
-            && keyword::locate(line).is_none_or(|first| word.start <= first.start)
+        // A header's level is the first level word of its line, and no field has it.
+        let is_first = |word: &Word| keyword::locate(line).is_none_or(|first| word.start <= first.start);
+        if let Place::Level(level) = position::of_level(&text, word)
+            && word.is_none_or(|word| is_first(&word))
         {
-            return Some(word.found);
+            return Some(Source::Header.with(level));
         }
+        // In `config={"level":"debug"}`, the fields of the object are nested.
+        let outer_depth = usize::from(line[..object.start].ends_with(b"="));
         let walk = |visit: &mut VisitMember<'a, '_>| {
             let is_field = |pair: &Member<'_>| name_of_key(pair.key).is_some();
             let flow = own_pairs().map(|(_, pair)| pair).filter(is_field).try_for_each(&mut *visit);
             if flow.is_continue() && !object.is_empty() {
-                _ = json::members(&line[object.clone()], visit);
+                let mut visit = |member: Member<'a>| visit(Member { depth: outer_depth + member.depth, ..member });
+                _ = json::members(&line[object.clone()], &mut visit);
             }
         };
         let numbered = if object.is_empty() { Numbered::of_logfmt() } else { Numbered::of_json(&line[object.clone()]) };
-        self.of_record(walk, numbered, word.map(|word| word.found), nesting)
+        let found = self.of_record(walk, numbered, word.map(Word::guess), nesting);
+        match position::of_level(line, word) {
+            Place::UnknownWord => None,
+            Place::UnknownWordBeforeFields => found.filter(|found| found.source < Source::Word),
+            Place::Level(_) | Place::Missing => found,
+        }
     }
 }
 
@@ -91,6 +132,10 @@ fn value_of(line: &[u8], place: Range<usize>, pair: &Member<'_>) -> Range<usize>
     let is_quoted = line[start] == b'"';
     let len = if is_quoted { None } else { memchr3(b']', b'|', b',', pair.value.text) };
     start..len.map_or(place.end, |len| start + len)
+}
+
+fn starts_with_pair(line: &[u8]) -> bool {
+    line.iter().take_while(|byte| **byte != b' ').any(|byte| *byte == b'=')
 }
 
 /// Returns true if no field begins before the end of the word at `start`.

@@ -5,7 +5,7 @@ use std::{borrow::Cow, collections::HashMap, ops::Range, sync::Arc};
 
 use skald_http_formats::{
     journal::{JournalEntry, MESSAGE},
-    push::{Allowance, Pair, PushBody, PushEntry, PushStream, Records},
+    push::{Allowance, Origin, Pair, PushBody, PushEntry, PushStream, Records},
 };
 use skald_limits::{Limits, mask_urls};
 use skald_model::Timestamp;
@@ -39,7 +39,7 @@ impl Records for Batch {
     }
 
     fn decode(&self, limits: &Limits, _now: Timestamp, _: &Allowance, consume: &mut dyn FnMut(&PushBody<'_>)) {
-        let mut body = PushBody::default();
+        let mut body = PushBody { origin: Origin::Syslog, ..PushBody::default() };
         let mut positions = HashMap::new();
         for entry in &self.entries[self.range.clone()] {
             let position = *positions.entry(labels(entry)).or_insert_with_key(|labels| {

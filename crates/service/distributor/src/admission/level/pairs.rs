@@ -1,0 +1,114 @@
+//! The level in the labels and the structured metadata of an entry, which also hold the severity of its protocol.
+
+use skald_http_formats::push::Origin;
+use skald_model::{Labels, level};
+
+use super::{
+    LevelDetector, Pairs, UNKNOWN, journal,
+    numbered::{self, Numbered, is_number},
+    of_value,
+    ranking::{Found, Source, best, best_of},
+};
+
+/// The metadata in which syslog and the journal have their severity.
+const SYSLOG_SEVERITY: &str = "severity";
+
+/// What the most preferred name among some labels or metadata holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stated<'a> {
+    /// The name of a level, or an unknown word as it is, such as `audit`.
+    Word(&'a str),
+    Number,
+}
+
+/// The labels of a stream, and what they state.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StreamLevel<'a> {
+    labels: &'a Labels,
+    stated: Option<Stated<'a>>,
+}
+
+impl LevelDetector<'_> {
+    /// Reads the labels once for all entries of a stream.
+    pub(crate) fn of_stream<'a>(&self, labels: &'a Labels) -> StreamLevel<'a> {
+        StreamLevel { labels, stated: self.stated(labels.iter()) }
+    }
+
+    pub(super) fn stated<'k, 'p>(&self, pairs: impl Iterator<Item = (&'k str, &'p str)>) -> Option<Stated<'p>> {
+        let filled = pairs.filter(|(_, value)| !value.is_empty());
+        let ranked = filled.filter_map(|(name, value)| Some((self.keys.rank(name)?, value)));
+        let (_, value) = ranked.min_by_key(|(rank, _)| *rank)?;
+        if is_number(value.as_bytes()) {
+            return Some(Stated::Number);
+        }
+        let own = if value.eq_ignore_ascii_case(UNKNOWN) { UNKNOWN } else { value };
+        Some(Stated::Word(of_value(value.as_bytes()).unwrap_or(own)))
+    }
+
+    /// Returns the best finding in the labels of `stream` and in `metadata`, which has the names of `pushed` as they are stored.
+    pub(super) fn of_pairs<'k, 'p>(
+        &self,
+        stream: StreamLevel<'p>,
+        metadata: impl Pairs<'k, 'p>,
+        pushed: impl Pairs<'k, 'p>,
+    ) -> Option<Found<'p>> {
+        let severity = self.of_protocol(metadata.clone());
+        best_of(severity, Source::Pair, || {
+            let has_default = severity.is_some();
+            // `log.level` is stored as `log_level`, and `log_level_fields` may have either name.
+            let own = metadata.clone().chain(pushed).filter(|(name, _)| !has_default || *name != SYSLOG_SEVERITY);
+            match stream.stated.or_else(|| self.stated(own))? {
+                Stated::Word(level) => Some(Source::Pair.with(level)),
+                Stated::Number => self.of_numbered_pairs(stream.labels, metadata),
+            }
+        })
+    }
+
+    /// Returns the severity of OTLP, syslog or the journal. Agents also forward OTLP's and the journal's in Loki's API.
+    fn of_protocol<'k, 'p>(&self, metadata: impl Pairs<'k, 'p>) -> Option<Found<'p>> {
+        let (mut text, mut number, mut severity) = (None, None, None);
+        for (name, value) in metadata.clone() {
+            match name {
+                // The text is free, as in `stderr` and `ERROR2`, but it can be more exact than the number: `CRITICAL`.
+                "severity_text" => text = level::named(value.as_bytes()),
+                "severity_number" => number = numbered::of_otlp(value),
+                SYSLOG_SEVERITY => severity = level::named(value.as_bytes()),
+                _ => {}
+            }
+        }
+        let of_syslog = severity.and_then(|level| {
+            let mut priority = journal::Priority::default();
+            metadata.for_each(|(name, value)| priority.add(name.as_bytes(), value.as_bytes()));
+            if priority.is_default() {
+                return Some(Source::JournalDefault.with(level));
+            }
+            (self.origin == Origin::Syslog).then(|| Source::Severity.with(level))
+        });
+        best(of_syslog, text.or(number).map(|level| Source::Severity.with(level)))
+    }
+
+    /// Returns the level of pairs in which the most preferred name holds a number.
+    fn of_numbered_pairs<'k, 'p>(&self, labels: &Labels, metadata: impl Pairs<'k, 'p>) -> Option<Found<'static>> {
+        let mut record = if self.origin == Origin::Documents { Numbered::of_document() } else { Numbered::default() };
+        for (name, value) in labels.iter().chain(metadata.map(|(name, value)| (name, value))) {
+            let holds_level = self.keys.rank(name).is_some();
+            if (holds_level || is_name_of_number(name))
+                && let Some(level) = of_value(value.as_bytes())
+            {
+                return Some(Source::Pair.with(level));
+            }
+            record.add(name.as_bytes(), value.as_bytes(), 1, holds_level);
+        }
+        Some(Source::Pair.with(record.found()?.level))
+    }
+}
+
+/// Returns true for a name under which loggers put the word beside a number, such as `levelName` or `level_label`.
+fn is_name_of_number(name: &str) -> bool {
+    let after = |prefix: &str| {
+        let (start, rest) = name.split_at_checked(prefix.len())?;
+        start.eq_ignore_ascii_case(prefix).then(|| rest.strip_prefix('_').unwrap_or(rest))
+    };
+    let rest = after("level").or_else(|| after("severity"));
+    rest.is_some_and(|rest| ["name", "label", "text"].iter().any(|word| rest.eq_ignore_ascii_case(word)))
+}
