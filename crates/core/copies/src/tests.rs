@@ -147,6 +147,29 @@ fn ingestion_rules_are_applied_to_the_imported_row() {
 }
 
 #[test]
+fn a_level_that_a_rule_sets_decides_which_later_rules_change_the_imported_row() {
+    let rules = r#"
+        - {name: a, action: set_level, field: status, mapping: {5xx: error, 2xx: debug}}
+        - {name: b, action: replace, fields: [body], replacement: '*', selector: '{} | detected_level="debug"'}
+    "#;
+    let identity = |count: usize| {
+        let ingestion_rules = yaml_serde::from_str::<Vec<_>>(rules).unwrap()[..count].to_vec();
+        Identity::new(&Arc::new(Limits { ingestion_rules, ..Limits::default() }))
+    };
+    assert!(!identity(1).may_rename_services(), "levels alone need no replay");
+    check(&identity(1), &[("app=a 5 status=500 detected_level=info", "app=a 5 status=500 detected_level=error", true)]);
+    check(
+        &identity(2),
+        &[
+            ("app=a 5 status=200 body=x,detected_level=info", "app=a 5 status=200 body=*,detected_level=debug", true),
+            ("app=a 5 status=302 body=x,detected_level=debug", "app=a 5 status=302 body=*,detected_level=debug", true),
+            ("app=a 5 status=500 body=x,detected_level=debug", "app=a 5 status=500 body=*,detected_level=error", false),
+            ("detected_level=info 5 status=200 body=x", "detected_level=info 5 status=200 body=*", false),
+        ],
+    );
+}
+
+#[test]
 fn rows_of_one_origin_must_be_equal() {
     let texts = ["app=a 1 x detected_level=info", "app=a 2 x -", "app=a,__stream_shard__=1 3 x -"];
     let stored = ["app=a 1 x detected_level=warn", "app=a 2 x -", "app=a 3 x -"];

@@ -5,6 +5,7 @@
 //! tenant's list keeps, or rename what that list masks. So the list must name each of them.
 
 use skald_limits::{IngestionRule, RuleAction};
+use skald_model::DETECTED_LEVEL;
 
 /// Returns the `replace` rules of `common` that a tenant inherits, followed by its `own` rules.
 pub fn with_inherited_rules(common: &[IngestionRule], own: &[IngestionRule]) -> Vec<IngestionRule> {
@@ -21,15 +22,18 @@ pub fn omitted_rules<'a>(
     common.iter().filter(move |rule| rule.action != RuleAction::Replace && !keeps_all(rule) && !is_named(rule, own))
 }
 
-/// Describes the inherited rules that may rely on names which only an earlier common rule creates. Each text starts with
-/// the key.
+/// Describes the inherited rules that may rely on names or levels which only an earlier common rule creates. Each text
+/// starts with the key.
 pub fn inherited_rule_warnings(common: &[IngestionRule], own: &[IngestionRule]) -> Vec<String> {
-    let mut renaming = None;
+    let (mut renaming, mut setting_level) = (None, None);
     let mut warnings = Vec::new();
     for rule in common {
+        let tests_level = rule.selector.as_ref().is_some_and(|selector| selector.contains(DETECTED_LEVEL));
         if matches!(rule.action, RuleAction::Rename | RuleAction::Relabel) {
             renaming = Some(&rule.name);
-        } else if let Some(earlier) = renaming
+        } else if rule.action == RuleAction::SetLevel {
+            setting_level = Some(&rule.name);
+        } else if let Some(earlier) = renaming.or(setting_level.filter(|_| tests_level))
             && is_inherited(rule, own)
         {
             warnings.push(format!(

@@ -3,6 +3,7 @@
 //! - [`Rules`]: a tenant's compiled rules. Each has a [`Selector`] and an [`Action`].
 //! - [`with_inherited_rules`]: the common rules that run before a tenant's own. [`omitted_rules`] are those that its list
 //!   must name.
+//! - [`Replacer`], [`LevelSetter`]: the new text and the new level of a line.
 //! - [`Replay`]: the effect of rules on rows that bypassed them.
 //! - [`LineId`], [`Throttle`]: sampling and throttling that keep the same lines when a push is retried.
 //! - [`Demotion`]: the labels that become structured metadata. [`Cardinality`] finds those with many values.
@@ -25,6 +26,7 @@ mod replay;
 mod rules;
 mod selector;
 mod serials;
+mod set_level;
 mod throttle;
 
 pub use aliases::new_rule_problems;
@@ -40,4 +42,5 @@ pub use replay::{Replay, ReplayedRow};
 pub use rules::{Action, Rule, Rules};
 pub use selector::Selector;
 pub use serials::{RingPosition, SerialRange, Serials};
+pub use set_level::LevelSetter;
 pub use throttle::{Repeats, Throttle, ThrottleLimit};

@@ -1,17 +1,19 @@
 //! The effect that ingestion rules would have had on rows that bypassed them, such as those imported from Loki.
 //!
-//! Only changes are replayed. Rules that drop lines leave nothing to compare with.
+//! Only changes are replayed. Rules that drop lines leave nothing to compare with. Levels are not compared, so
+//! a rule that sets one matters only to the selectors of later rules.
 
 use std::{borrow::Cow, collections::BTreeMap};
 
 use skald_go_compat::text::text;
 use skald_limits::Limits;
-use skald_model::{Labels, LabelsBuilder, SERVICE_NAME_LABEL};
+use skald_model::{DETECTED_LEVEL, Labels, LabelsBuilder, SERVICE_NAME_LABEL};
 
 use crate::{
     labels::{relabel, with_service_name},
     replace::{Replacer, RowText},
     rules::{Action, Rule},
+    set_level::LevelSetter,
 };
 
 /// Bytes by which one replacement may enlarge a text. Such a line is above the default of `max_line_size`.
@@ -32,6 +34,8 @@ pub struct ReplayedRow<'a> {
     pub line: Cow<'a, [u8]>,
     /// Its structured metadata.
     pub metadata: Vec<(&'a str, Cow<'a, [u8]>)>,
+    /// The level that a rule has set.
+    level: Option<&'static str>,
 }
 
 impl<'r> Replay<'r> {
@@ -50,7 +54,8 @@ impl<'r> Replay<'r> {
             pairs.insert(SERVICE_NAME_LABEL.to_owned(), service);
         }
         let (sent, mut steps) = (pairs.clone(), Vec::new());
-        for rule in rules.iter().filter(|rule| rule.action.changes_rows()) {
+        for rule in rules.iter().filter(|rule| rule.action.changes_rows() || matches!(rule.action, Action::SetLevel(_)))
+        {
             let labels = with_name(&pairs);
             if !rule.selector.matches_stream(&labels) {
                 continue;
@@ -68,12 +73,17 @@ impl<'r> Replay<'r> {
                     pairs.extend(renamed);
                 }
                 Action::Relabel(steps) => pairs = relabel(steps, &labels, !pairs.contains_key(SERVICE_NAME_LABEL))?,
-                Action::Replace(_) | Action::Drop | Action::Sample(_) | Action::Throttle { .. } => {}
+                Action::SetLevel(_) if !LevelSetter::applies_to(&labels) => continue,
+                Action::Replace(_)
+                | Action::SetLevel(_)
+                | Action::Drop
+                | Action::Sample(_)
+                | Action::Throttle { .. } => {}
             }
             steps.push((rule, labels));
         }
         let labels = if pairs == sent { stream.clone() } else { Labels::from_pairs(pairs) };
-        (!steps.is_empty()).then_some(Self { labels, steps })
+        steps.iter().any(|(rule, _)| rule.action.changes_rows()).then_some(Self { labels, steps })
     }
 
     /// The labels after the rules. If they have changed, a derived `service_name` is left out.
@@ -84,16 +94,21 @@ impl<'r> Replay<'r> {
     /// Applies the rules to a row of the stream.
     pub fn row<'a>(&'a self, line: &'a [u8], metadata: impl Iterator<Item = (&'a str, &'a [u8])>) -> ReplayedRow<'a> {
         let metadata = metadata.map(|(name, value)| (name, Cow::Borrowed(value))).collect();
-        let mut row = ReplayedRow { line: Cow::Borrowed(line), metadata };
+        let mut row = ReplayedRow { line: Cow::Borrowed(line), metadata, level: None };
         for (rule, labels) in &self.steps {
+            let field = |name: &str| row.field(labels, name);
             match &rule.action {
-                Action::Replace(replacer) if rule.selector.matches_line(&row.line, |name| row.field(labels, name)) => {
-                    row.replace(replacer, labels);
+                Action::Replace(replacer) if rule.selector.matches_line(&row.line, field) => {
+                    row.replace(replacer, labels)
+                }
+                Action::SetLevel(setter) if rule.selector.matches_line(&row.line, field) => {
+                    row.level = setter.level(&row.line, field).or(row.level);
                 }
                 Action::Rename { from, to } => {
                     row.metadata.iter_mut().filter(|(name, _)| name == from).for_each(|(name, _)| *name = to);
                 }
                 Action::Replace(_)
+                | Action::SetLevel(_)
                 | Action::Relabel(_)
                 | Action::Drop
                 | Action::Sample(_)
@@ -124,6 +139,7 @@ impl ReplayedRow<'_> {
     /// The value that a label filter sees.
     fn field<'v>(&'v self, labels: &'v Labels, name: &str) -> Cow<'v, str> {
         let of_metadata = || self.metadata.iter().find(|(own, _)| *own == name).map(|(_, value)| text(value));
-        labels.get(name).map(Cow::Borrowed).or_else(of_metadata).unwrap_or_default()
+        let level = self.level.filter(|_| name == DETECTED_LEVEL);
+        labels.get(name).or(level).map(Cow::Borrowed).or_else(of_metadata).unwrap_or_default()
     }
 }

@@ -2,12 +2,14 @@
 
 use std::{collections::HashSet, ops::Deref};
 
+use serde_json::json;
 use skald_limits::{ByteSize, IngestionRule, Relabeling, RuleAction};
 use skald_model::is_label_name;
 
 use crate::{
     replace::Replacer,
     selector::Selector,
+    set_level::LevelSetter,
     throttle::{LINES_PER_SECOND_MAX, ThrottleLimit},
 };
 
@@ -51,6 +53,8 @@ pub enum Action {
     },
     /// Relabels the stream, which may drop it. The selector has no filters.
     Relabel(Relabeling),
+    /// Sets the level.
+    SetLevel(LevelSetter),
 }
 
 impl Rules {
@@ -73,7 +77,7 @@ impl Rules {
         if problems.is_empty() { Ok(Self(compiled)) } else { Err(problems) }
     }
 
-    /// Returns whether a rule changes rows, instead of only dropping some.
+    /// Returns whether a rule changes rows, instead of only dropping some or setting their level.
     pub fn change_rows(&self) -> bool {
         self.iter().any(|rule| rule.action.changes_rows())
     }
@@ -137,6 +141,10 @@ impl Action {
             }
             RuleAction::Relabel if rule.relabel_configs.is_empty() => Err("relabel_configs must be set".to_owned()),
             RuleAction::Relabel => Ok(Self::Relabel(rule.relabel_configs.clone())),
+            RuleAction::SetLevel => {
+                rule.field.iter().try_for_each(|name| check_field("field", name, "_"))?;
+                LevelSetter::compile(rule).map(Self::SetLevel)
+            }
         }
     }
 }
@@ -166,9 +174,13 @@ fn check_keys(rule: &IngestionRule) -> Result<(), String> {
         ("from", rule.from.is_some(), RuleAction::Rename),
         ("to", rule.to.is_some(), RuleAction::Rename),
         ("relabel_configs", !rule.relabel_configs.is_empty(), RuleAction::Relabel),
+        ("level", rule.level.is_some(), RuleAction::SetLevel),
+        ("field", rule.field.is_some(), RuleAction::SetLevel),
+        ("mapping", !rule.mapping.is_empty(), RuleAction::SetLevel),
     ];
     match keys.into_iter().find(|&(_, is_set, action)| is_set && action != rule.action) {
-        Some((key, _, action)) => Err(format!("{key} needs the action {}", format!("{action:?}").to_lowercase())),
+        Some(("field" | "fields", ..)) => Err("fields needs the action replace, and field needs set_level".to_owned()),
+        Some((key, _, action)) => Err(format!("{key} needs the action {}", json!(action).as_str().unwrap_or_default())),
         None => Ok(()),
     }
 }
@@ -213,6 +225,26 @@ mod tests {
             ("name: r, action: rename, from: a, to: b.c", "to must be a valid label name"),
             ("name: r, action: rename, from: a, to: b, selector: '{} |= \"x\"'", "selector must have no filters"),
             ("name: r, action: relabel", "relabel_configs must be set"),
+            ("name: r, action: set_level", "level or field must be set"),
+            ("name: r, action: set_level, level: error", "selector must be set"),
+            ("name: r, action: set_level, selector: '{}', level: bad", "level 'bad' is not one of trace, debug, "),
+            ("name: r, action: set_level, level: info, field: a", "level cannot stand beside field"),
+            ("name: r, action: set_level, mapping: {1: info}", "field must be set"),
+            ("name: r, action: set_level, selector: '{}', level: info, mapping: {1: info}", "field must be set"),
+            ("name: r, action: set_level, field: http.status", "field: write 'http.status' as queries show it"),
+            ("name: r, action: set_level, field: ''", "field: write '' as queries show it"),
+            ("name: r, action: set_level, fields: [a]", "fields needs the action replace, and field needs"),
+            ("name: r, action: set_level, field: a, mapping: {1: bad}", "mapping: the level 'bad' of '1' is not one"),
+            (
+                "name: r, action: set_level, field: a, mapping: {error: 500}",
+                "mapping: '500' is not a level; write the value first, as in {500: error}",
+            ),
+            ("name: r, action: set_level, field: a, mapping: {'': info}", "mapping: an empty value counts as"),
+            ("name: r, action: set_level, field: a, mapping: {1: info, '1': warn}", "mapping has the value '1' twice"),
+            ("name: r, action: set_level, field: a, mapping: {5xx: info, 5XX: warn}", "mapping has the value '5XX'"),
+            ("name: r, action: drop, selector: '{}', level: debug", "level needs the action set_level"),
+            ("name: r, action: replace, field: password", "fields needs the action replace, and field needs"),
+            ("name: r, action: sample, ratio: 1, mapping: {1: info}", "mapping needs the action set_level"),
         ] {
             let text = format!("[{{name: first, action: sample, ratio: 1}}, {{{rule}}}]");
             let problems = Rules::compile(&yaml_serde::from_str::<Vec<_>>(&text).unwrap()).unwrap_err();

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use skald_model::{DETECTED_LEVEL, SERVICE_NAME_LABEL, is_label_name};
 
-use crate::{ByteSize, Period, Relabeling};
+use crate::{ByteSize, LevelMapping, Period, Relabeling};
 
 /// Each rule drops or changes some of the pushed lines.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -14,11 +14,12 @@ pub struct IngestionRule {
     /// Required. This name identifies the rule in metrics. It must be unique in the list, and consist of letters,
     /// digits, `_`, `-` and `.`.
     pub name: String,
-    /// Required. The rule takes this [action](ingestion.md#rules): `drop`, `sample`, `throttle`, `replace`, `rename` or
-    /// `relabel`.
+    /// Required. The rule takes this [action](ingestion.md#rules): `drop`, `sample`, `throttle`, `replace`, `rename`,
+    /// `relabel` or `set_level`.
     pub action: RuleAction,
     /// Default none. The rule applies to the lines that match this LogQL selector and its filters, such as
-    /// `{app="api"} |= "/healthz"`. If unset, it applies to all lines, which `drop` does not allow.
+    /// `{app="api"} |= "/healthz"`. If unset, it applies to all lines, which `drop` and a constant `level` do not
+    /// allow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub selector: Option<String>,
     /// `sample` keeps this fraction of the lines, from `0` to `1`.
@@ -54,11 +55,24 @@ pub struct IngestionRule {
     /// `relabel` applies these Prometheus relabelling steps to the labels of a stream.
     #[serde(default, skip_serializing_if = "Relabeling::is_empty")]
     pub relabel_configs: Relabeling,
+    /// `set_level` gives the lines this [level](ingestion.md#set-the-level): `trace`, `debug`, `info`, `warn`, `error`,
+    /// `critical`, `fatal` or `unknown`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub level: Option<String>,
+    /// `set_level` takes the level from the label, structured metadata or [field of the line](search.md#fields) with this
+    /// name, in place of `level`. The first value that is not empty counts. Without `mapping`, it must spell a level.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub field: Option<String>,
+    /// Default none. `set_level` maps these values of `field` to levels, as in `{5xx: error, 4xx: warn, 404: info}`. An `x`
+    /// at the end of a number stands for any digit, and the most exact entry wins. The case of ASCII letters is ignored.
+    /// Other values change nothing.
+    #[serde(default, skip_serializing_if = "LevelMapping::is_empty")]
+    pub mapping: LevelMapping,
 }
 
 /// The effect of a rule on the lines that it selects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "snake_case")]
 pub enum RuleAction {
     /// Drops them.
     #[default]
@@ -73,6 +87,8 @@ pub enum RuleAction {
     Rename,
     /// Relabels their streams.
     Relabel,
+    /// Sets their level.
+    SetLevel,
 }
 
 /// Labels that are stored as structured metadata, so that their values do not create streams.

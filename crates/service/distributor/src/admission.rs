@@ -79,6 +79,9 @@ const STREAM_BYTES: usize = 128;
 /// Bytes of a stream after which its batches end, so that a large push can be delivered in parts.
 const BATCH_BYTES_MAX: u64 = 4 << 20;
 
+/// For each entry of a stream, the level that an ingestion rule has set. It is empty if no entry has one.
+pub(crate) type RuleLevels = Vec<Option<&'static str>>;
+
 /// The tenant of a push, its state, and the time.
 #[derive(Clone, Copy)]
 pub(crate) struct Context<'p> {
@@ -90,6 +93,8 @@ pub(crate) struct Context<'p> {
     pub(crate) now: Timestamp,
     pub(crate) accepted: AcceptedTimes,
     pub(crate) origin: Origin,
+    /// The levels that rules have set, by the position of the stream. The list may end early.
+    pub(crate) rule_levels: &'p [RuleLevels],
 }
 
 /// Checks every stream and entry, and adds the rejected ones to `rejections`.
@@ -150,8 +155,10 @@ impl Admission<'_> {
         timestamps: &Timestamps,
         buffers: &mut Buffers<'a>,
     ) {
-        let Context { tenant, limits, rates, now, accepted, origin, .. } = self.context;
+        let Context { tenant, limits, rates, now, accepted, origin, rule_levels, .. } = self.context;
         let rules = EntryRules::new(limits, self.levels, labels, accepted);
+        let without_detection = EntryRules::new(limits, None, labels, accepted);
+        let rule_levels = rule_levels.get(position).map_or(&[][..], Vec::as_slice);
         let (line_bytes, newest) = bytes_and_newest(stream);
         let stored = self.demote(labels, newest);
         let demoted = stored.as_ref().map_or_else(Vec::new, |stored| demoted_pairs(labels, stored));
@@ -176,6 +183,8 @@ impl Admission<'_> {
         let mut batch_end = bytes_before + BATCH_BYTES_MAX;
         for (index, entry) in stream.entries.iter().enumerate() {
             let timestamp = moved.next_if(|&(entry, _)| entry == index).map_or(entry.timestamp, |(_, at)| at);
+            let rule_level = rule_levels.get(index).copied().flatten();
+            let rules = if rule_level.is_some() { &without_detection } else { &rules };
             let checked = match rules.admit(stream, entry, &mut buffers.metadata) {
                 Ok(checked) => checked,
                 Err(fault) => {
@@ -194,7 +203,7 @@ impl Admission<'_> {
                 rename_conflicts(&mut buffers.metadata, &demoted);
                 self.out.demoted_lines += 1;
             }
-            let level = checked.level.as_deref().map(|level| (DETECTED_LEVEL, level));
+            let level = rule_level.or(checked.level.as_deref()).map(|level| (DETECTED_LEVEL, level));
             let metadata = buffers.metadata.iter().map(|(n, v)| (&**n, *v)).chain(level).chain(demoted.iter().copied());
             let metadata_bytes = metadata.clone().map(|(n, v)| (n.len() + v.len()) as u64).sum::<u64>();
             // A push above the limit is rejected as a whole, so the remaining entries are only counted.
@@ -330,6 +339,7 @@ mod tests {
             now: NOW,
             accepted,
             origin: Origin::Lines,
+            rule_levels: &[],
         };
         admit(&streams, Rejections::default(), context)
     }

@@ -3,15 +3,17 @@
 //! The result borrows everything that the rules leave unchanged. Streams keep their positions, and [`RuleOutput::positions`]
 //! maps the remaining entries back to the request.
 //!
-//! `edit` has the actions that change a stream, which is an `edited` copy. `trial` runs the rules on samples, for `skaldctl`.
+//! `edit` has the actions that change a stream, which is an `edited` copy. `levels` keeps the levels that rules set. `trial`
+//! runs the rules on samples, for `skaldctl`.
 
 mod edit;
 mod edited;
+mod levels;
 mod trial;
 
 use parking_lot::Mutex;
 use skald_http_formats::push::{AcceptedTimes, Allowance, Origin, PushBody, PushStream};
-use skald_ingestion::{Action, GrowthError, LineId, Repeats, Rule, Throttle, json_field};
+use skald_ingestion::{Action, GrowthError, LevelSetter, LineId, Repeats, Rule, Throttle, json_field};
 use skald_limits::Limits;
 use skald_model::Timestamp;
 use skald_usage::{Amount, Reason, Refusal};
@@ -22,13 +24,15 @@ use self::{
     edit::Written,
     edited::{EditedStream, Sizes},
 };
-use crate::admission::{EntryRules, LevelDetector, timestamps};
+use crate::admission::{EntryRules, LevelDetector, RuleLevels, timestamps};
 
 /// A push after the rules.
 pub(crate) struct RuleOutput<'a> {
     pub(crate) streams: Vec<PushStream<'a>>,
     /// For each stream, the original positions of its entries.
     pub(crate) positions: Vec<Vec<u32>>,
+    /// The levels that rules have set, for each stream up to the last one that has any.
+    pub(crate) levels: Vec<RuleLevels>,
     /// The effect of each rule.
     pub(crate) effects: Vec<Effect>,
     /// The dropped lines by stream and rule.
@@ -71,7 +75,8 @@ pub(crate) fn apply<'a>(
     let (levels, written) = (LevelDetector::of_tenant(limits, body.origin), Written::new(growth_max, memory));
     let mut pass = Pass { origin: body.origin, limits, levels, throttle, repeats: Repeats::default(), written };
     let effects = vec![Effect::default(); rules.len()];
-    let mut out = RuleOutput { streams: Vec::new(), positions: Vec::new(), effects, drops: Vec::new() };
+    let mut out =
+        RuleOutput { streams: Vec::new(), positions: Vec::new(), levels: Vec::new(), effects, drops: Vec::new() };
     let mut dropped = Vec::new();
     for stream in &body.streams {
         let mut edited = EditedStream::new(stream, limits);
@@ -83,6 +88,11 @@ pub(crate) fn apply<'a>(
         }
         // Only now, because a later rule may replace a secret in the labels.
         out.drops.extend(dropped.drain(..).map(|(rule, amount)| (refusal(rule, &edited), amount)));
+        if !edited.levels.is_empty() {
+            levels::remove_overruled(&mut edited, &pass.written)?;
+            out.levels.resize_with(out.streams.len(), Vec::new);
+            out.levels.push(edited.levels);
+        }
         out.streams.push(edited.stream);
         out.positions.push(edited.positions);
     }
@@ -153,6 +163,11 @@ impl Pass<'_> {
                     selected.clear();
                 }
             }
+            Action::SetLevel(setter) => {
+                let changes = self.new_levels(setter, edited, &selected);
+                effect.changed_lines += levels::set(edited, &changes, &self.written)?;
+                selected.clear();
+            }
         }
         // The lines that are still selected are dropped.
         let dropped = Amount::of_lines(selected.len() as u64, edited.remove(&selected));
@@ -167,11 +182,10 @@ impl Pass<'_> {
         if !rule.selector.has_filters() {
             return indexes.collect();
         }
-        // The time affects only the checks, which are not run here.
-        let entries = EntryRules::new(self.limits, self.levels.as_ref(), &edited.labels, AcceptedTimes::ANY);
+        let entries = self.entry_rules(edited);
         let is_selected = |&index: &usize| {
             let entry = &stream.entries[index];
-            rule.selector.matches_line(&entry.line, |name| match entries.field(stream, entry, name) {
+            rule.selector.matches_line(&entry.line, |name| match edited.field(&entries, index, name) {
                 // A document without a message, and a body that is a map, have their fields only in the line.
                 value if value.is_empty() && self.origin != Origin::Lines => {
                     str::from_utf8(&entry.line).ok().and_then(|line| json_field(line, name)).unwrap_or(value)
@@ -180,5 +194,26 @@ impl Pass<'_> {
             })
         };
         indexes.filter(is_selected).collect()
+    }
+
+    /// Returns the index and the level of each of the `selected` entries for which `setter` has one.
+    fn new_levels(
+        &self,
+        setter: &LevelSetter,
+        edited: &EditedStream<'_>,
+        selected: &[usize],
+    ) -> Vec<(usize, &'static str)> {
+        if !LevelSetter::applies_to(&edited.labels) {
+            return Vec::new();
+        }
+        let entries = self.entry_rules(edited);
+        let level =
+            |index: usize| setter.level(&edited.stream.entries[index].line, |name| edited.field(&entries, index, name));
+        selected.iter().filter_map(|&index| Some((index, level(index)?))).collect()
+    }
+
+    fn entry_rules<'s>(&'s self, edited: &'s EditedStream<'_>) -> EntryRules<'s> {
+        // The time affects only the checks, which are not run here.
+        EntryRules::new(self.limits, self.levels.as_ref(), &edited.labels, AcceptedTimes::ANY)
     }
 }

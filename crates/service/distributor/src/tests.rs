@@ -13,6 +13,7 @@ mod partial_success;
 mod refusals;
 mod retries;
 mod rules;
+mod set_level;
 mod shares;
 mod truncation;
 mod units;

@@ -4,7 +4,7 @@ use skald_go_compat::regexp::{TextRegex, backslash_mistake};
 use skald_limits::IngestionRule;
 use skald_logql::anchoring;
 
-use crate::aliases::alias_mistake;
+use crate::{aliases::alias_mistake, set_level::mapping_mistake};
 
 const BACKSPACE: &str = r"it has a backspace, which is what \b means in double quotes; use single quotes or \\b";
 const LAST_LINE_BREAK: &str = r"it ends with a line break, as a YAML block does; begin the block with |- or >-";
@@ -47,6 +47,7 @@ pub fn rule_warnings(rules: &[IngestionRule]) -> Vec<String> {
                 rule.selector.as_deref().filter(|query| anchoring::widened(query) != *query).map(|_| ANCHORED),
             ),
             ("relabel_configs", steps.as_array().into_iter().flatten().find_map(in_relabel_step)),
+            ("mapping", mapping_mistake(&rule.mapping)),
         ];
         warnings.extend(alias_mistake(index, rule));
         for (key, text) in doubts {

@@ -27,13 +27,14 @@ fn tenant(layer: (&str, &str, &str), common: &str, own: &str) -> Result<(Limits,
 }
 
 /// A rule of each action that is not inherited, with names and texts that need quotes.
-const RULES: [&str; 6] = [
+const RULES: [&str; 7] = [
     r#"{name: keys, action: drop, selector: '{a="it''s"} |~ `\d, #: x`'}"#,
     r#"{name: 'true', action: drop, selector: "{a=\"b\"}\n\t|= `\\`"}"#,
     "{name: '7', action: sample, ratio: 0.25}",
     "{name: '-', action: throttle, bytes_per_second: 1MB, lines_per_second: 5, by: [a, b]}",
     "{name: a.b, action: rename, from: a, to: b}",
     "{name: labels, action: relabel, relabel_configs: [{action: labeldrop, regex: 'a|b'}, {target_label: c}]}",
+    "{name: levels, action: set_level, field: a, mapping: {5xx: error, 404: info, true: warn, '1.0': debug, '#': warn}}",
 ];
 
 fn list(rules: &[&str]) -> String {

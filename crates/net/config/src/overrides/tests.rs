@@ -202,6 +202,20 @@ fn an_inherited_mask_that_followed_a_change_of_names_gets_a_warning() {
 }
 
 #[test]
+fn an_inherited_mask_that_tests_a_level_which_a_rule_has_set_gets_a_warning() {
+    let level = "{name: levels, action: set_level, field: a}";
+    for (selector, expect) in [("{} | detected_level=`debug`", 1), ("{} |= `x`", 0)] {
+        let common = format!("[{level}, {{name: b, action: replace, fields: [b], selector: '{selector}'}}]");
+        let mut config = with_common_rules(level);
+        config.limits_config.ingestion_rules = yaml_serde::from_str(&common).unwrap();
+        let (_, warnings) =
+            parse("o.yaml", &format!("overrides: {{t: {{ingestion_rules: [{level}]}}}}"), &config).unwrap();
+        assert_eq!(warnings.len(), expect, "{warnings:?}");
+        assert!(warnings.iter().all(|warning| warning.text.contains("'b' runs first here, not after 'levels'")));
+    }
+}
+
+#[test]
 fn messages_do_not_count_inherited_rules() {
     let config = with_common_rules(SAMPLE);
     let current = LimitsTable::new(config.limits_config.clone());

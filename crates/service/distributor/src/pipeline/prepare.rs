@@ -10,7 +10,7 @@ use skald_usage::{Amount, Refusal};
 
 use super::{expiry::Expiry, tenant_rules::TenantRules};
 use crate::{
-    admission::{self, Context, Numbering, StreamRates, Truncation, footprint},
+    admission::{self, Context, Numbering, RuleLevels, StreamRates, Truncation, footprint},
     delivery::Prepared,
     push::{Push, PushError, Reason, Rejections},
     quota::Quota,
@@ -60,7 +60,7 @@ impl Preparer {
         let rules: &[Rule] = rules.as_deref().map_or(&[], |rules| &rules[..]);
         let truncation = Truncation::new(&push.limits, body.origin);
         if rules.is_empty() && !body.streams.iter().any(|stream| truncation.applies_to(stream)) {
-            return self.admit(push, &body.streams, body);
+            return self.admit(push, &body.streams, &[], body);
         }
         let mut output = self.rules.apply(push, rules, body)?;
         // After the rules, which might not recognise a secret that is cut in two.
@@ -69,7 +69,7 @@ impl Preparer {
             output.increment_timestamps(&body.streams);
         }
         push.tally.add(std::mem::take(&mut output.drops));
-        let (prepared, mut rejections) = self.admit(push, &output.streams, body)?;
+        let (prepared, mut rejections) = self.admit(push, &output.streams, &output.levels, body)?;
         // Counted only now, because a push above a rate limit comes again.
         for (rule, effect) in rules.iter().zip(&output.effects) {
             self.metrics.rule(&push.sender.tenant, &rule.name, effect);
@@ -84,6 +84,7 @@ impl Preparer {
         &self,
         push: &Push,
         streams: &[PushStream<'_>],
+        rule_levels: &[RuleLevels],
         body: &PushBody<'_>,
     ) -> Result<(Prepared, Rejections), PushError> {
         let increment_duplicate_timestamp = Increment::of(push) == Increment::AmongKept;
@@ -98,6 +99,7 @@ impl Preparer {
             now: push.now,
             accepted: push.accepted,
             origin: body.origin,
+            rule_levels,
         };
         let mut admitted = admission::admit(streams, reject_unreadable(push, &body.unread), context);
         let charged = self.quota.charge(push, &admitted);

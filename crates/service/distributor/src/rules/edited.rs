@@ -5,7 +5,9 @@ use std::{borrow::Cow, ops::Range};
 use skald_http_formats::push::{Pair, PushEntry, PushStream};
 use skald_ingestion::{LineId, Rule, with_service_name};
 use skald_limits::Limits;
-use skald_model::{Labels, LabelsBuilder};
+use skald_model::{DETECTED_LEVEL, Labels, LabelsBuilder};
+
+use crate::admission::{EntryRules, RuleLevels};
 
 /// A changeable copy of a stream that borrows the original's lines and values.
 pub(super) struct EditedStream<'a> {
@@ -14,6 +16,8 @@ pub(super) struct EditedStream<'a> {
     pub(super) labels: Labels,
     /// The original position of each entry.
     pub(super) positions: Vec<u32>,
+    /// The levels that rules have set.
+    pub(super) levels: RuleLevels,
     had_entries: bool,
     limits: &'a Limits,
 }
@@ -33,7 +37,7 @@ impl<'a> EditedStream<'a> {
             metadata: original.metadata.iter().map(pair).collect(),
         };
         let (labels, positions) = (label_set(&stream.labels, limits), (0..stream.entries.len() as u32).collect());
-        Self { stream, labels, positions, had_entries: !original.entries.is_empty(), limits }
+        Self { stream, labels, positions, levels: Vec::new(), had_entries: !original.entries.is_empty(), limits }
     }
 
     /// Returns whether rules apply. A stream without labels is left for admission to reject.
@@ -52,6 +56,15 @@ impl<'a> EditedStream<'a> {
         self.labels = label_set(&self.stream.labels, self.limits);
     }
 
+    /// Returns the value of a label or of structured metadata that a query would see in the entry at `index`, or the empty
+    /// string.
+    pub(super) fn field<'s>(&'s self, entries: &EntryRules<'s>, index: usize, name: &str) -> Cow<'s, str> {
+        match self.levels.get(index) {
+            Some(&Some(level)) if name == DETECTED_LEVEL => Cow::Borrowed(self.labels.get(name).unwrap_or(level)),
+            _ => entries.field(&self.stream, &self.stream.entries[index], name),
+        }
+    }
+
     /// Identifies the entry at `index`. Shared metadata is left out, because it may be far larger than the entries.
     pub(super) fn line_id(&self, rule: &Rule, index: usize) -> LineId {
         let entry = &self.stream.entries[index];
@@ -65,6 +78,7 @@ impl<'a> EditedStream<'a> {
         if !indexes.is_empty() {
             remove(&mut self.stream.entries, indexes);
             remove(&mut self.positions, indexes);
+            remove(&mut self.levels, indexes);
         }
         bytes
     }

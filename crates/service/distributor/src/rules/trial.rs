@@ -2,13 +2,16 @@
 
 use parking_lot::Mutex;
 use skald_http_formats::push::{
-    AcceptedTimes, Allowance, Bulk, BulkOptions, DocumentMapping, PushBody, PushEntry, PushStream,
+    AcceptedTimes, Allowance, Bulk, BulkOptions, DocumentMapping, Origin, PushBody, PushEntry, PushStream,
 };
-use skald_ingestion::{Rules, Throttle, with_service_name};
+use skald_ingestion::{Action, Rules, Throttle};
 use skald_limits::Limits;
-use skald_model::{Labels, LabelsBuilder, Timestamp};
+use skald_model::{DETECTED_LEVEL, Labels, Timestamp};
 
-use crate::rules;
+use crate::{
+    admission::{EntryRules, LevelDetector},
+    rules::{self, RuleOutput},
+};
 
 /// Bytes by which replacements may enlarge a sample.
 const GROWTH_BYTES_MAX: usize = 16 << 20;
@@ -34,7 +37,7 @@ pub struct TrialRow {
     pub labels: Labels,
     /// Its line.
     pub line: String,
-    /// Its structured metadata.
+    /// Its structured metadata. If any rule sets levels, that includes the level under which the sample is stored.
     pub metadata: Labels,
 }
 
@@ -99,17 +102,23 @@ impl Trial {
             .zip(&output.effects)
             .filter(|(_, effect)| effect.changed_lines + effect.dropped_lines > 0);
         let rules = applied.map(|(rule, _)| rule.name.clone()).collect();
-        Ok(TrialOutcome { rules, row: self.row(&output.streams[0]) })
+        Ok(TrialOutcome { rules, row: self.row(&output, body.origin) })
     }
 
-    fn row(&self, stream: &PushStream<'_>) -> Option<TrialRow> {
+    fn row(&self, output: &RuleOutput<'_>, origin: Origin) -> Option<TrialRow> {
+        let stream = &output.streams[0];
         let entry = stream.entries.first()?;
-        let mut labels = LabelsBuilder::new();
-        stream.labels.iter().for_each(|(name, value)| labels.push(name, value));
+        let labels = rules::label_set(&stream.labels, &self.limits);
+        let rule_level = output.levels.first().and_then(|levels| levels[0]);
+        let sets_levels = self.rules.iter().any(|rule| matches!(rule.action, Action::SetLevel(_)));
+        let detector = LevelDetector::of_tenant(&self.limits, origin).filter(|_| sets_levels);
+        let entries = EntryRules::new(&self.limits, detector.as_ref(), &labels, AcceptedTimes::ANY);
+        let detected = entries.admit(stream, entry, &mut Vec::new()).ok().and_then(|checked| checked.level);
         let mut metadata = Vec::new();
         stream.name_metadata(entry, &mut metadata);
+        metadata.extend(rule_level.or(detected.as_deref()).map(|level| (DETECTED_LEVEL.into(), level)));
         Some(TrialRow {
-            labels: with_service_name(&mut labels, &self.limits),
+            labels: labels.clone(),
             line: String::from_utf8_lossy(&entry.line).into_owned(),
             metadata: Labels::from_pairs(metadata),
         })

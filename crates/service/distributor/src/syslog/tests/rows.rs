@@ -21,6 +21,15 @@ async fn store(config: SyslogListener, limits: Limits, bytes: impl AsRef<[u8]>) 
 }
 
 #[tokio::test]
+async fn a_rule_overrules_the_severity() {
+    let rules = r#"[{"name": "r", "action": "set_level", "field": "status", "mapping": {"5xx": "error"}}]"#;
+    let limits = Limits { ingestion_rules: serde_json::from_str(rules).unwrap(), ..Limits::default() };
+    let message = r#"<14>Mar  1 11:00:00 web nginx: ::1 - - [01/Mar/2026:11:00:00 +0000] "GET / HTTP/1.1" 502 5"#;
+    let rows = store(SyslogListener::default(), limits, message).await;
+    assert_eq!(rows[0].metadata, ["detected_level=error", "severity=informational"]);
+}
+
+#[tokio::test]
 async fn labels_metadata_and_line() {
     let default = SyslogListener::default;
     let labels = [("site", "oslo"), ("app_name", "fixed"), ("hostname", "")].map(|(n, v)| (n.into(), v.into())).into();
