@@ -38,6 +38,7 @@ mod ring_stores;
 mod rollout;
 mod rules;
 mod senders;
+mod set_level;
 mod sharding;
 mod stores;
 mod syslog;
