@@ -41,7 +41,7 @@ async fn the_trial_shows_the_stored_level() -> Result<()> {
     let folder = tempfile::tempdir().context("a folder")?;
     fs::write(folder.path().join("skald.yaml"), CONFIG).context("the configuration")?;
     fs::write(folder.path().join("lines.txt"), SAMPLES.map(|(line, _)| line).join("\n")).context("the samples")?;
-    let program = Binaries::locate()?.all_in_one().to_owned();
+    let program = Binaries::locate()?.all_in_one();
 
     let mut trial = Command::new(program.with_file_name("skaldctl"));
     trial.args(["try-rules", "--config.file=skald.yaml", "--labels=app=web", "--output=jsonl", "lines.txt"]);
