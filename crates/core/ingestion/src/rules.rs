@@ -187,7 +187,10 @@ fn check_keys(rule: &IngestionRule) -> Result<(), String> {
 
 /// Rejects a name that stored metadata cannot have, because the rule would silently match nothing.
 fn check_field(key: &str, name: &str, signs: &str) -> Result<(), String> {
-    match !name.is_empty() && name.chars().all(|c| signs.contains(c) || c.is_alphanumeric()) {
+    if name.is_empty() {
+        return Err(format!("{key}: a name is empty. Write the name of a field"));
+    }
+    match name.chars().all(|c| signs.contains(c) || c.is_alphanumeric()) {
         true => Ok(()),
         false => Err(format!("{key}: write '{name}' as queries show it, with '_' in place of dots and dashes")),
     }
@@ -221,6 +224,7 @@ mod tests {
             ("name: r, action: replace, regex: '('", "regex '(': "),
             ("name: r, action: replace, regex: '\\b\\d*'", "regex '\\b\\d*': it matches the empty text"),
             ("name: r, action: replace, fields: [user.password]", "fields: write 'user.password' as queries show it"),
+            ("name: r, action: replace, fields: ['']", "fields: a name is empty"),
             ("name: r, action: rename, to: b", "from must be set"),
             ("name: r, action: rename, from: a, to: b.c", "to must be a valid label name"),
             ("name: r, action: rename, from: a, to: b, selector: '{} |= \"x\"'", "selector must have no filters"),

@@ -5,11 +5,8 @@
 
 use super::{
     journal::Priority,
-    ranking::{Found, Source},
+    ranking::{Found, NAMES_MAX, NUMBER, Source},
 };
-
-/// The rank of a number among fields, which is after every word.
-const ORDER: usize = usize::MAX;
 
 /// Fields of pino and bunyan. None of them is proof on its own.
 const PINO_FIELDS: [&str; 5] = ["msg", "time", "pid", "hostname", "v"];
@@ -101,7 +98,7 @@ impl Numbered {
             1 => Source::Field,
             _ => Source::Nested,
         };
-        Some(source.with(self.on_its_scale(number)?).in_order(ORDER))
+        Some(source.with(self.on_its_scale(number)?).in_order((depth - 1) * NAMES_MAX + NUMBER))
     }
 
     fn on_its_scale(&self, number: u8) -> Option<&'static str> {
@@ -123,6 +120,16 @@ fn spells(key: &[u8], name: &str) -> bool {
 
 pub(super) fn is_number(value: &[u8]) -> bool {
     !value.is_empty() && value.iter().all(u8::is_ascii_digit)
+}
+
+/// Returns true for a key under which loggers put the word beside a number, such as `levelName` or `level_label`.
+pub(super) fn is_name_of_number(key: &[u8]) -> bool {
+    let after = |prefix: &str| {
+        let (start, rest) = key.split_at_checked(prefix.len())?;
+        start.eq_ignore_ascii_case(prefix.as_bytes()).then(|| rest.strip_prefix(b"_").unwrap_or(rest))
+    };
+    let rest = after("level").or_else(|| after("severity"));
+    rest.is_some_and(|rest| ["name", "label", "text"].iter().any(|word| rest.eq_ignore_ascii_case(word.as_bytes())))
 }
 
 /// Returns the level of a line that begins as pino's do by default, and the text after its number.

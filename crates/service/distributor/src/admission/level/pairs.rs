@@ -52,9 +52,8 @@ impl LevelDetector<'_> {
         metadata: impl Pairs<'k, 'p>,
         pushed: impl Pairs<'k, 'p>,
     ) -> Option<Found<'p>> {
-        let severity = self.of_protocol(metadata.clone());
+        let (severity, has_default) = self.of_protocol(metadata.clone());
         best_of(severity, Source::Pair, || {
-            let has_default = severity.is_some();
             // `log.level` is stored as `log_level`, and `log_level_fields` may have either name.
             let own = metadata.clone().chain(pushed).filter(|(name, _)| !has_default || *name != SYSLOG_SEVERITY);
             match stream.stated.or_else(|| self.stated(own))? {
@@ -64,13 +63,13 @@ impl LevelDetector<'_> {
         })
     }
 
-    /// Returns the severity of OTLP, syslog or the journal. Agents also forward OTLP's and the journal's in Loki's API.
-    fn of_protocol<'k, 'p>(&self, metadata: impl Pairs<'k, 'p>) -> Option<Found<'p>> {
+    /// Returns the severity of OTLP, syslog or the journal. Returns also whether `severity` is only the journal's default.
+    fn of_protocol<'k, 'p>(&self, metadata: impl Pairs<'k, 'p>) -> (Option<Found<'p>>, bool) {
         let (mut text, mut number, mut severity) = (None, None, None);
         for (name, value) in metadata.clone() {
             match name {
                 // The text is free, as in `stderr` and `ERROR2`, but it can be more exact than the number: `CRITICAL`.
-                "severity_text" => text = level::named(value.as_bytes()),
+                "severity_text" => text = Some(value),
                 "severity_number" => number = numbered::of_otlp(value),
                 SYSLOG_SEVERITY => severity = level::named(value.as_bytes()),
                 _ => {}
@@ -84,7 +83,13 @@ impl LevelDetector<'_> {
             }
             (self.origin == Origin::Syslog).then(|| Source::Severity.with(level))
         });
-        best(of_syslog, text.or(number).map(|level| Source::Severity.with(level)))
+        // Agents forward OTLP's two fields in other protocols. One of them alone may be a program's own, on another scale.
+        let of_otlp = if self.origin == Origin::Otlp || text.is_some() && number.is_some() {
+            text.and_then(|text| level::named(text.as_bytes())).or(number).map(|level| Source::Severity.with(level))
+        } else {
+            number.map(|level| Source::Pair.with(level).in_order(usize::MAX))
+        };
+        (best(of_syslog, of_otlp), of_syslog.is_some_and(|found| found.source == Source::JournalDefault))
     }
 
     /// Returns the level of pairs in which the most preferred name holds a number.
@@ -92,7 +97,7 @@ impl LevelDetector<'_> {
         let mut record = if self.origin == Origin::Documents { Numbered::of_document() } else { Numbered::default() };
         for (name, value) in labels.iter().chain(metadata.map(|(name, value)| (name, value))) {
             let holds_level = self.keys.rank(name).is_some();
-            if (holds_level || is_name_of_number(name))
+            if (holds_level || numbered::is_name_of_number(name.as_bytes()))
                 && let Some(level) = of_value(value.as_bytes())
             {
                 return Some(Source::Pair.with(level));
@@ -101,14 +106,4 @@ impl LevelDetector<'_> {
         }
         Some(Source::Pair.with(record.found()?.level))
     }
-}
-
-/// Returns true for a name under which loggers put the word beside a number, such as `levelName` or `level_label`.
-fn is_name_of_number(name: &str) -> bool {
-    let after = |prefix: &str| {
-        let (start, rest) = name.split_at_checked(prefix.len())?;
-        start.eq_ignore_ascii_case(prefix).then(|| rest.strip_prefix('_').unwrap_or(rest))
-    };
-    let rest = after("level").or_else(|| after("severity"));
-    rest.is_some_and(|rest| ["name", "label", "text"].iter().any(|word| rest.eq_ignore_ascii_case(word)))
 }

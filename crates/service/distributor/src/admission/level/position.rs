@@ -1,18 +1,25 @@
 //! Whether the first level word of a text stands in the header, or in the message.
 //!
 //! A header is a row of fields, such as a time, a thread and a logger. It ends where prose begins. A logger may have a word
-//! of its own in the place of the level, such as `LOG` or `SUCCESS`, and then every later word belongs to the message.
+//! of its own in the place of the level, such as `LOG` or `SUCCESS`, and then the later words belong to the message.
+//!
+//! Where a field can be read in two ways, the reading that keeps an error wins.
 
-use super::{keyword::Word, named};
+use skald_model::level::rank;
+
+use super::{after_shape, keyword::Word, named};
 
 /// Limit on a header, including that of syslog and long names of threads.
 pub(super) const BYTES_MAX: usize = 256;
 
-/// Words that loggers write where others write `INFO` or `DEBUG`. None has the same meaning everywhere.
-const OWN_WORDS: [&[u8]; 7] = [b"LOG", b"SUCCESS", b"AUDIT", b"CONFIG", b"NORMAL", b"SILLY", b"SPAM"];
+/// Words that loggers write where others write `INFO` or `DEBUG`, and that name nothing else in a header.
+const LEVEL_WORDS: [&[u8]; 4] = [b"SUCCESS", b"NORMAL", b"SILLY", b"SPAM"];
 
-/// Shorter words between bars are more often methods and components, such as `POST` and `HTTP`.
-const OWN_WORD_BYTES_MIN: usize = 5;
+/// Such words that also name components, as in `AUDIT [main] ERROR text`.
+const SHARED_WORDS: [&[u8]; 4] = [b"LOG", b"AUDIT", b"CONFIG", b"PROGRESS"];
+
+/// Such words before a colon and two spaces, as in `STATEMENT:  select 1`.
+const PADDED_WORDS: [&[u8]; 6] = [b"LOG", b"STATEMENT", b"DETAIL", b"HINT", b"CONTEXT", b"QUERY"];
 
 /// What the header of a text has in the place of the level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,82 +27,134 @@ pub(super) enum Place {
     Level(&'static str),
     /// An unknown word, and then a message. In `LOG:  statement: set level='error'`, even a pair is part of that message.
     UnknownWord,
-    /// An unknown word, and then fields, as in `AUDIT user=ann level=warn`.
-    UnknownWordBeforeFields,
+    /// An unknown word that overrules only guesses, as in `AUDIT user=ann level=warn`.
+    UnknownWordWithFields,
     /// The header has no such place, or the text has no header.
     Missing,
 }
 
 /// How surely a field of a header is the logger's own word for a level.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum OwnWord {
+    #[default]
     No,
-    /// It may also name a logger, as in `[AUDIT] [main] ERROR text`.
     Likely,
     Certain,
+}
+
+/// What the fields before a level word have shown.
+#[derive(Default)]
+struct Header<'a> {
+    own: OwnWord,
+    /// The text that follows the logger's own word.
+    after_own: &'a [u8],
+    /// The words in lower case that follow another word, or begin the text.
+    prose_words: usize,
+    follows_other_field: bool,
+    has_time: bool,
+    /// The name of a thread may be prose: `[task launch worker for task 3]`.
+    is_in_brackets: bool,
+    previous: &'a [u8],
 }
 
 /// Reads the header of `text`, whose first level word is `word`.
 pub(super) fn of_level(text: &[u8], word: Option<Word>) -> Place {
     let end = word.map_or(text.len(), |word| word.start);
-    let (mut own, mut after_own) = (OwnWord::No, &b""[..]);
-    // A second word in lower case makes prose. The start of the text counts as a first word.
-    let (mut follows_word, mut prose_words) = (true, 0);
-    let (mut start, mut previous) = (0, &b""[..]);
+    let (mut header, mut start) = (Header::default(), 0);
     for field in text[..end.min(BYTES_MAX)].split(|byte| matches!(byte, b' ' | b'\t')) {
         let after = &text[start + field.len()..];
         start += field.len() + 1;
-        match field {
-            [] => continue,
-            // Times and numbers are the most common fields.
-            [b'0'..=b'9', .., b'0'..=b'9' | b'Z'] => follows_word = false,
-            _ => {
-                let is_word = field.iter().all(|byte| byte.is_ascii_alphabetic() || !byte.is_ascii());
-                prose_words += usize::from(is_word && follows_word && !field[0].is_ascii_uppercase());
-                follows_word = is_word;
-                if prose_words > 1 || begins_text(field) {
-                    return own.place(after_own);
-                }
-                if prose_words == 0 && own != OwnWord::Certain {
-                    let (name, is_set_off) = bare_name(previous, field, after);
-                    // The search for words knows `NOTICE` and its like only near the start.
-                    if is_set_off
-                        && is_capitals(name)
-                        && let Some(level) = named(name)
-                    {
-                        return Place::Level(level);
-                    }
-                    let candidate = own_word(previous, field, after);
-                    if candidate > own {
-                        (own, after_own) = (candidate, after);
-                    }
-                }
-            }
+        if !field.is_empty()
+            && let Some(place) = header.add(field, after)
+        {
+            return place;
         }
-        previous = field;
     }
-    let Some(word) = word.filter(|word| word.start < BYTES_MAX) else {
-        return own.place(after_own);
-    };
-    let before = &text[..word.start];
-    // A host and a program also make two words, as in `web shop - - - ERROR text`.
-    let is_in_prose = prose_words == 1 && !matches!(previous, [.., b'-' | b'|' | b']'] | b"[");
-    let is_level = !is_in_prose
-        && !matches!(before, [.., b'"' | b'\'' | b'='])
-        && !before.contains(&b'\n')
-        && (own != OwnWord::Certain || text.len() - from_next_name(after_own).len() == word.start)
-        && (is_marked(text, word) || own == OwnWord::No && follows_time(text, word));
-    if is_level { Place::Level(word.level) } else { own.place(after_own) }
+    match word {
+        Some(word) if word.start < BYTES_MAX && header.has_as_level(text, word) => Place::Level(word.level),
+        _ => header.without_level(),
+    }
 }
 
-impl OwnWord {
-    /// `after` is the text that follows the word.
-    fn place(self, after: &[u8]) -> Place {
-        if self == Self::No {
-            return Place::Missing;
+impl<'a> Header<'a> {
+    /// Adds the next field. Returns the result if the header ends there.
+    fn add(&mut self, field: &'a [u8], after: &'a [u8]) -> Option<Place> {
+        let previous = std::mem::replace(&mut self.previous, field);
+        let is_word = field.iter().all(|byte| byte.is_ascii_alphabetic() || !byte.is_ascii()) && !self.is_in_brackets;
+        self.prose_words += usize::from(is_word && !self.follows_other_field && !field[0].is_ascii_uppercase());
+        self.follows_other_field = !is_word;
+        // Times and numbers are the most common fields.
+        if let [b'0'..=b'9', .., b'0'..=b'9' | b'Z'] = field {
+            // Words before the time name the source: `shop worker 12:00:00 ERROR text`.
+            if !self.has_time && field.contains(&b':') {
+                (self.has_time, self.prose_words) = (true, 0);
+            }
+            return None;
         }
-        let next = from_next_name(after).split(|byte| *byte == b' ').next().unwrap_or_default();
-        if next.starts_with(b"{") || next.contains(&b'=') { Place::UnknownWordBeforeFields } else { Place::UnknownWord }
+        if let Some(bracket) = field.iter().rfind(|byte| matches!(byte, b'[' | b']')) {
+            // A colour code has no closing bracket.
+            self.is_in_brackets = *bracket == b'[' && !field.contains(&b'\x1b');
+        }
+        if self.prose_words > 2 || begins_text(field) {
+            return Some(self.without_level());
+        }
+        if self.prose_words > 0 || self.own == OwnWord::Certain {
+            return None;
+        }
+        let (name, is_set_off) = bare_name(previous, field, after);
+        // The search for words knows `NOTICE` and its like only near the start.
+        if is_set_off
+            && is_capitals(name)
+            && let Some(level) = named(name)
+        {
+            return Some(Place::Level(level));
+        }
+        let own = own_word(previous, field, after);
+        if own > self.own {
+            (self.own, self.after_own) = (own, after);
+        }
+        None
+    }
+
+    /// Returns true if `word`, which follows the fields, is the level of the header.
+    fn has_as_level(&self, text: &[u8], word: Word) -> bool {
+        let (before, rest) = text.split_at(word.start);
+        let (letters, after) = rest.split_at(rest.iter().take_while(|byte| byte.is_ascii_alphabetic()).count());
+        // A host and a program also make two words, as in `web shop - - - ERROR text`.
+        let prose_words_max = usize::from(matches!(self.previous, [.., b'-' | b'|' | b']'] | b"["));
+        if self.prose_words > prose_words_max
+            || matches!(before, [.., b'"' | b'\'' | b'='])
+            || before.contains(&b'\n')
+            || self.own == OwnWord::Certain && from_next_name(self.after_own).len() != rest.len()
+        {
+            return false;
+        }
+        let follows_name = matches!(before, [.., last, b' '] if last.is_ascii_alphanumeric())
+            && self.previous.iter().all(|byte| byte.is_ascii_alphanumeric() || *byte == b'-')
+            && self.previous.iter().any(u8::is_ascii_lowercase);
+        if is_capitals(letters) {
+            // `main ERROR text` has a header, and `redis INFO failed` may have none.
+            return !follows_name || rank(word.level) > rank("info");
+        }
+        match after {
+            // `[trace:4bf92f]`
+            [b':', next, ..] if next.is_ascii_alphanumeric() => false,
+            // `User info: text`
+            [b':', ..] if follows_name => false,
+            [b':' | b']' | b'\t' | b'|', ..] => true,
+            _ if !matches!(before, [] | [.., b' ' | b'(']) => true,
+            _ if matches!(after.trim_ascii_start(), [b'|', ..] | [b'-', b' ', ..]) => true,
+            _ => self.own == OwnWord::No && follows_time(before, after),
+        }
+    }
+
+    fn without_level(&self) -> Place {
+        let next = from_next_name(self.after_own).split(|byte| *byte == b' ').next().unwrap_or_default();
+        match self.own {
+            OwnWord::No => Place::Missing,
+            OwnWord::Certain if !next.starts_with(b"{") && !next.contains(&b'=') => Place::UnknownWord,
+            OwnWord::Certain | OwnWord::Likely => Place::UnknownWordWithFields,
+        }
     }
 }
 
@@ -110,10 +169,11 @@ fn from_next_name(text: &[u8]) -> &[u8] {
     &text[text.iter().take_while(|byte| b" \t|-:[".contains(byte)).count()..]
 }
 
-/// Returns `field` without the punctuation that sets it off from other fields, and whether there is any.
+/// Returns the last name in `field` without the punctuation that sets the name off, and whether there is any.
 fn bare_name<'a>(previous: &[u8], field: &'a [u8], after: &[u8]) -> (&'a [u8], bool) {
     match field {
-        [b'[', name @ .., b']'] | [b'[', name @ .., b']', b':'] | [name @ .., b':'] => (name, true),
+        [b'[', name @ .., b']'] | [b'[', name @ .., b']', b':'] => (name, true),
+        [names @ .., b':'] => (names.rsplit(|byte| *byte == b':').next().unwrap_or_default(), true),
         _ => (field, is_column(previous, after)),
     }
 }
@@ -125,46 +185,38 @@ fn is_column(previous: &[u8], after: &[u8]) -> bool {
 
 fn own_word(previous: &[u8], field: &[u8], after: &[u8]) -> OwnWord {
     let (name, is_set_off) = bare_name(previous, field, after);
-    let is_listed = OWN_WORDS.iter().any(|word| word.eq_ignore_ascii_case(name));
-    let is_bracketed = field.starts_with(b"[");
-    // Two spaces pad the level to a column, as in PostgreSQL's `STATEMENT:  text`.
+    if !is_capitals(name) {
+        let is_listed = is_set_off && LEVEL_WORDS.iter().any(|word| word.eq_ignore_ascii_case(name));
+        return if is_listed { OwnWord::Likely } else { OwnWord::No };
+    }
     let is_padded = field.ends_with(b":") && after.starts_with(b"  ");
-    if is_capitals(name) && !is_bracketed && (is_listed || is_padded) {
+    if LEVEL_WORDS.contains(&name) || is_padded && PADDED_WORDS.contains(&name) {
         return OwnWord::Certain;
     }
-    let is_long_column = name.len() >= OWN_WORD_BYTES_MIN && is_capitals(name) && is_column(previous, after);
-    if is_long_column || is_listed && is_set_off && (is_bracketed || !field.ends_with(b":")) {
-        OwnWord::Likely
-    } else {
-        OwnWord::No
+    if SHARED_WORDS.contains(&name) || is_column(previous, after) && begins_with_source(from_next_name(after)) {
+        return OwnWord::Likely;
     }
+    OwnWord::No
+}
+
+/// Returns true for a place in the code, such as `shop:run:7`. Loggers write the level before it.
+fn begins_with_source(text: &[u8]) -> bool {
+    let field = text.split(|byte| *byte == b' ').next().unwrap_or_default();
+    matches!(field, [b'a'..=b'z' | b'_', .., b'0'..=b'9']) && field.contains(&b':') && !field.contains(&b'/')
 }
 
 fn is_capitals(name: &[u8]) -> bool {
     name.len() > 2 && name.iter().all(u8::is_ascii_uppercase)
 }
 
-fn split_at_word(text: &[u8], word: Word) -> (&[u8], &[u8], &[u8]) {
-    let (before, rest) = text.split_at(word.start);
-    let (letters, after) = rest.split_at(rest.iter().take_while(|byte| byte.is_ascii_alphabetic()).count());
-    (before, letters, after)
-}
-
-/// Returns true if capitals, punctuation or a colour set `word` off.
-fn is_marked(text: &[u8], word: Word) -> bool {
-    let (before, letters, after) = split_at_word(text, word);
-    is_capitals(letters)
-        || !matches!(before, [] | [.., b' ' | b'('])
-        || matches!(after, [b':' | b']' | b'\t' | b'|', ..])
-        || matches!(after.trim_ascii_start(), [b'|', ..] | [b'-', b' ', ..])
-}
-
-/// Returns true for `12:00:00 info text` and `12:00:00 [main] info text`. In `12:00:00 info cron: text`, the word is a host.
-fn follows_time(text: &[u8], word: Word) -> bool {
-    let (before, _, after) = split_at_word(text, word);
-    let next = after.trim_ascii_start().split(|byte| *byte == b' ').next().unwrap_or_default();
+/// Returns true for the word in `12:00:00 info text` and `12:00:00 [main] info text`.
+fn follows_time(before: &[u8], after: &[u8]) -> bool {
+    // In `12:00:00 info cron: text`, the word is a host.
+    let is_host = after.trim_ascii_start().split(|byte| *byte == b' ').next().is_some_and(|next| next.ends_with(b":"));
+    // The headers of syslog and of Go's `log` have no word for the level, so the word begins the message.
+    let has_no_place = before.starts_with(b"<") || after_shape(before, b"####/##/## ").is_some();
     matches!(before.trim_ascii_end(), [.., b'0'..=b'9' | b'Z' | b']'])
         && before.contains(&b':')
-        && !before.starts_with(b"<")
-        && !next.ends_with(b":")
+        && !is_host
+        && !has_no_place
 }

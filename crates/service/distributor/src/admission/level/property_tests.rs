@@ -25,7 +25,7 @@ const LEVELS: [(&str, char, u8, u8, u8, u8); 4] = [
 ];
 
 /// Headers, which precede a message.
-const HEADERS: [&str; 27] = [
+const HEADERS: [&str; 29] = [
     "{LEVEL}",
     "{level}:",
     "[{level}]",
@@ -37,6 +37,8 @@ const HEADERS: [&str; 27] = [
     "2026-03-01 12:00:00.123 | {LEVEL}    | shop:run:7 -",
     "2026-03-01 12:00:00.123  {LEVEL} 7 --- [main] a.b.Cart :",
     "12:00:00.123 [pool-1 worker thread] {LEVEL} a.b.Cart -",
+    "2026-03-01 12:00:00,123 [task launch worker for task 3] {LEVEL} a.b.Cart -",
+    "shop worker 2026-03-01 12:00:00 {LEVEL}",
     "[12:00:00] [Server thread/{LEVEL}]:",
     "[12:00:00][pid=7][{LEVEL}]",
     "2026/03/01 12:00:00 [{level}] 7#7:",
@@ -197,7 +199,7 @@ fn no_attribute_or_line_changes_a_severity() {
         (Origin::Otlp, &["severity_number={otlp}", "severity_text=stderr"]),
         (Origin::Otlp, &["severity_number={otlp}"]),
         (Origin::Otlp, &["severity_text={level}"]),
-        (Origin::Lines, &["severity_number={otlp}"]),
+        (Origin::Lines, &["severity_number={otlp}", "severity_text={LEVEL}"]),
         (Origin::Syslog, &["severity={level}"]),
         (Origin::Syslog, &["severity={level}", "PRIORITY={syslog}", "_TRANSPORT=journal"]),
     ];
@@ -230,6 +232,12 @@ fn no_line_changes_the_level_of_a_label_or_metadata() {
                 assert_eq!(stored_level(origin, &[], &[pair.to_owned()], line), level, "{line}");
             }
         }
+    }
+    for origin in [Origin::Lines, Origin::Documents] {
+        for own in ["severity_number=3", "severity_text=INFO"] {
+            assert_eq!(stored_level(origin, &[], &[own.to_owned(), "level=error".to_owned()], "x"), "error", "{own}");
+        }
+        assert_eq!(stored_level(origin, &[], &["severity_number=17".to_owned()], "INFO x"), "error");
     }
     assert_eq!(stored_level(Origin::Otlp, &[], &["log.level=warn".to_owned()], "ERROR count reset"), "warn");
     assert_eq!(stored_level(Origin::Otlp, &[], &["severity_number=0".to_owned()], "ERROR x"), "error");

@@ -33,6 +33,18 @@ pub(super) enum Source {
     JournalDefault,
 }
 
+/// More than a tenant has names, so that the depth of a field ranks before its name.
+pub(super) const NAMES_MAX: usize = 1 << 16;
+
+/// The first order after those of the tenant's names: a word that names a number, such as `levelName`.
+pub(super) const NAME_OF_NUMBER: usize = NAMES_MAX - 3;
+
+/// The order of a number on a known scale.
+pub(super) const NUMBER: usize = NAMES_MAX - 2;
+
+/// The order of any other name for a level, such as `logLevel`.
+pub(super) const OTHER_NAME: usize = NAMES_MAX - 1;
+
 /// A level and its source.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Found<'a> {

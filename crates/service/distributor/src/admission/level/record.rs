@@ -18,7 +18,7 @@ use super::{
     keyword,
     numbered::{self, Numbered, is_number},
     of_value,
-    ranking::{Found, Source, best, best_of},
+    ranking::{Found, NAME_OF_NUMBER, NAMES_MAX, NUMBER, OTHER_NAME, Source, best, best_of},
 };
 
 /// Maximum depth of a level or a message (Loki's `log_level_from_json_max_depth`, which counts from 0).
@@ -29,12 +29,6 @@ const NESTING_MAX: usize = 3;
 
 /// Limit on the messages of one record that are read.
 const MESSAGES_MAX: usize = 4;
-
-/// More than a tenant has names, so that the depth of a nested field ranks before its name.
-const NAMES_MAX: usize = 1 << 16;
-
-/// The rank of a name such as `levelname`, which is after the tenant's names.
-const OTHER_NAME: usize = NAMES_MAX - 1;
 
 /// What a field with a text is to its record. A later kind is read only if the earlier kinds show no level.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -89,7 +83,7 @@ impl LevelDetector<'_> {
             if is_final { Break(()) } else { Continue(()) }
         });
         let mut found = record.found;
-        if record.has_number && found.is_none_or(|found| found.source > Source::Field) {
+        if record.has_number && found.is_none_or(|found| (found.source, found.order) > (Source::Field, NUMBER)) {
             walk(&mut |member| {
                 if may_hold_level(&member) {
                     let depth = if self.rank_of_path(&member).is_some() { 1 } else { member.depth };
@@ -155,7 +149,8 @@ impl LevelDetector<'_> {
             (Some(rank), _) => (1, rank),
             (None, Some(rank)) => (member.depth, rank),
             // `"level":{"name":"ERROR","no":40}`
-            (None, None) if self.keys.is_level(member.parent) => (member.depth - 1, OTHER_NAME),
+            (None, None) if self.keys.is_level(member.parent) => (member.depth - 1, NAME_OF_NUMBER),
+            (None, None) if member.depth == 1 && numbered::is_name_of_number(member.key) => (1, NAME_OF_NUMBER),
             (None, None) if member.depth == 1 && !member.key.contains(&b'.') => (1, OTHER_NAME),
             // `config.log_level` is more often a setting.
             (None, None) => return Source::Kind.with(level),
@@ -163,7 +158,7 @@ impl LevelDetector<'_> {
         if depth == 1 {
             return Source::Field.with(level).in_order(order);
         }
-        Source::Nested.with(level).in_order(depth * NAMES_MAX + order)
+        Source::Nested.with(level).in_order((depth - 1) * NAMES_MAX + order)
     }
 
     fn of_texts(&self, texts: &[Text<'_>], nesting: usize) -> Option<Found<'static>> {

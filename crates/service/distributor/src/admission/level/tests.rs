@@ -498,6 +498,13 @@ fn a_header_precedes_the_fields() {
         warn     Mar  1 12:00:00 debug shop[7]: level=warn
         warn     ts=1 msg=got ERROR 7 level=warn
         warn     level=warn ERROR 7
+        error    2026/03/01 12:00:00 trace export failed level=error
+        info     2026/03/01 12:00:00 error budget recalculated level=info
+        error    12:00:00 redis INFO failed level=error
+        error    12:00:00 main ERROR cannot apply level=debug
+        error    12:00:00 User info: failed level=error
+        error    12:00:00 [trace:4bf92f] level=error
+        info     Mar  1 12:00:00 web1 alert: level=info
         warn     msg="%LINK-3-UPDOWN: x" level=warn
         error    <14>Mar  1 12:00:00 web shop: level=error
         error    <14>Mar  1 12:00:00 web shop: ERROR cannot apply level=debug
@@ -523,6 +530,7 @@ fn fields_rank_by_depth_and_by_the_order_of_the_names() {
         error    {"a":{"msg":"DEBUG x"},"data":"DEBUG x","msg":"ERROR x"}
         error    {"a":{"b":{"level":"debug"}},"c":{"severity":"error"}}
         error    {"a":{"severity":"debug"},"level":50,"time":1,"pid":7}
+        error    {"level":50,"time":1,"pid":7,"logLevel":"debug"}
         error    {"config.log_level":"debug","msg":"ERROR x"}
         error    msg="ERROR x" config={"level":"debug"}
         "#,
@@ -547,7 +555,19 @@ fn an_unknown_word_in_the_header_keeps_the_place_of_the_level() {
         error    12:00:00 AUDIT ERROR cannot write
         error    12:00:00 [CONFIG] [main] ERROR cannot read
         error    12:00:00 - PAYMENTS - ERROR - no card
-        error    12:00:00 | POST | ended with an error
+        unknown  12:00:00.120 | SNAKY    | shop:run:7 - recovered from the error
+        unknown  2026-03-01 12:00:00 UTC:10.0.0.1(5432):app@shop:[7]:LOG:  statement: select error from t
+        error    12:00:00 | DELETE | /x | database error
+        error    12:00:00 | PAYMENTS | charge failed level=error
+        error    12:00:00 | PAYMENTS | Error while charging the card
+        error    12:00:00 - SERVER - Unhandled error in request
+        error    12:00:00 [config] error loading file
+        error    [AUDIT] 2026/03/01 12:00:00 {"level":"error"}
+        error    12:00:00 API:  request failed level=error
+        error    12:00:00,123 AUDIT [exec-1] ERROR a.Audit - write failed
+        error    12:00:00,123 | CONFIG | loader.py:12 | ERROR | write failed
+        error    Mar  1 12:00:00 LOG shop[7]: ERROR failed
+        fatal    CONFIG FILE FATAL: unknown key
         info     2026-03-01T12:00:00.123456+00:00 web-1.example.org postgres[81234]: [7-1] NOTICE:  no error
         "#,
     );

@@ -120,7 +120,7 @@ impl LevelDetector<'_> {
         let found = self.of_record(walk, numbered, word.map(Word::guess), nesting);
         match position::of_level(line, word) {
             Place::UnknownWord => None,
-            Place::UnknownWordBeforeFields => found.filter(|found| found.source < Source::Word),
+            Place::UnknownWordWithFields => found.filter(|found| found.source < Source::Word),
             Place::Level(_) | Place::Missing => found,
         }
     }
