@@ -37,6 +37,8 @@ const QUERY_STRING_BYTES_MAX: usize = 6 * 1024;
 /// Error bodies are truncated to this size, so that a proxy's error page does not flood the terminal.
 const ERROR_TEXT_BYTES_MAX: usize = 4 * 1024;
 
+const ENCODING_FLAGS: &str = "x-loki-response-encoding-flags";
+
 const PUSH_PATH: &str = "loki/api/v1/push";
 
 /// The operators' routes, and the component that answers each. A gateway may not route them.
@@ -149,9 +151,27 @@ impl Client {
     /// # Errors
     /// If the server is unreachable, or returns an error ([`ServerError`]) or unexpected JSON.
     pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str, params: Params<'_>) -> anyhow::Result<T> {
-        let body = self.get_bytes(path, params).await?;
-        serde_json::from_slice(&body)
-            .with_context(|| format!("{} answered something else than expected: {}", self.base, excerpt(&body)))
+        self.decode(&self.get_bytes(path, params).await?)
+    }
+
+    /// Like [`Client::get`], but asks for metadata and parsed labels beside each line. Otherwise the server splits a stream
+    /// by them, which loses the order of lines with equal timestamps.
+    ///
+    /// # Errors
+    /// As for [`Client::get`].
+    pub(crate) async fn get_categorized<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        params: Params<'_>,
+    ) -> anyhow::Result<T> {
+        // Without the second flag, the server takes the client for Grafana, and may add an empty series for a warning.
+        let request = self.get_request(path, &params).header(ENCODING_FLAGS, "categorize-labels,no-empty-series");
+        self.decode(&self.read_with_retries(request).await?)
+    }
+
+    fn decode<T: DeserializeOwned>(&self, body: &[u8]) -> anyhow::Result<T> {
+        serde_json::from_slice(body)
+            .with_context(|| format!("{} answered something else than expected: {}", self.base, excerpt(body)))
     }
 
     /// Like [`Client::get`], but returns the body as it is.
@@ -159,8 +179,12 @@ impl Client {
     /// # Errors
     /// If the server is unreachable or returns an error ([`ServerError`]).
     pub(crate) async fn get_bytes(&self, path: &str, params: Params<'_>) -> anyhow::Result<Bytes> {
+        self.read_with_retries(self.get_request(path, &params)).await
+    }
+
+    fn get_request(&self, path: &str, params: &Params<'_>) -> RequestBuilder {
         let mut url = self.url(path);
-        let request = match query_string(&params) {
+        let request = match query_string(params) {
             query if query.len() <= QUERY_STRING_BYTES_MAX => {
                 url.set_query((!query.is_empty()).then_some(&query));
                 self.http.get(url)
@@ -170,7 +194,10 @@ impl Client {
                 self.http.request(Method::POST, url).header(header::CONTENT_TYPE, form).body(query)
             }
         };
-        let request = request.header(header::ACCEPT, "application/json").timeout(self.timeout);
+        request.header(header::ACCEPT, "application/json").timeout(self.timeout)
+    }
+
+    async fn read_with_retries(&self, request: RequestBuilder) -> anyhow::Result<Bytes> {
         let (mut retries, mut backoff) = (0, retry::backoff_within(self.delays.0, self.delays.1));
         loop {
             let attempt = request.try_clone().expect("a body in memory can be sent again");

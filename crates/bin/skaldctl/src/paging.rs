@@ -18,7 +18,7 @@ use crate::{
 pub(crate) struct Line {
     /// Nanoseconds since the epoch.
     pub(crate) timestamp: i64,
-    /// Labels of the stream, as returned by the server.
+    /// Labels of the stream, with structured metadata and parsed labels.
     pub(crate) labels: Labels,
     /// Text of the line.
     pub(crate) line: String,
@@ -28,9 +28,9 @@ pub(crate) struct Line {
 pub(crate) fn lines(streams: Vec<Stream>) -> Vec<Line> {
     let mut lines = Vec::new();
     for Stream { labels, values } in streams {
-        lines.extend(values.into_iter().map(|Entry { timestamp, line }| Line {
+        lines.extend(values.into_iter().map(|Entry { timestamp, line, labels: own }| Line {
             timestamp,
-            labels: labels.clone(),
+            labels: if own.is_empty() { labels.clone() } else { labels.merged(&own) },
             line,
         }));
     }
@@ -177,7 +177,7 @@ mod tests {
                 streams.push(Stream { labels, values: Vec::new() });
                 streams.len() - 1
             });
-            streams[at].values.push(Entry { timestamp, line: line.to_owned() });
+            streams[at].values.push(Entry { timestamp, line: line.to_owned(), labels: Labels::empty() });
         }
         streams
     }

@@ -2,10 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::{
-    Deserialize, Deserializer,
-    de::{Error, IgnoredAny},
-};
+use serde::{Deserialize, Deserializer, de::Error};
 use skald_model::Labels;
 
 /// Wrapper around the data of most endpoints.
@@ -54,7 +51,7 @@ impl Default for QueryResult {
 /// Lines of one stream.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Stream {
-    /// Stream labels, together with structured metadata and parsed labels.
+    /// Stream labels. They include structured metadata and parsed labels, unless those are categorized.
     #[serde(rename = "stream", deserialize_with = "labels")]
     pub(crate) labels: Labels,
     /// In the query's direction.
@@ -69,16 +66,27 @@ pub(crate) struct Entry {
     pub(crate) timestamp: i64,
     /// Text of the line.
     pub(crate) line: String,
+    /// Structured metadata and parsed labels, if they are categorized. They replace stream labels of the same name.
+    pub(crate) labels: Labels,
 }
 
 /// An entry as a JSON array. The server adds a third element if the request has it categorize labels.
 #[derive(Deserialize)]
-struct RawEntry(#[serde(deserialize_with = "integer")] i64, String, #[serde(default)] Option<IgnoredAny>);
+struct RawEntry(#[serde(deserialize_with = "integer")] i64, String, #[serde(default)] Option<Categories>);
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Categories {
+    structured_metadata: BTreeMap<String, String>,
+    parsed: BTreeMap<String, String>,
+}
 
 impl From<RawEntry> for Entry {
     fn from(raw: RawEntry) -> Self {
-        let RawEntry(timestamp, line, _categories) = raw;
-        Self { timestamp, line }
+        let RawEntry(timestamp, line, categories) = raw;
+        let Categories { structured_metadata: mut pairs, parsed } = categories.unwrap_or_default();
+        pairs.extend(parsed);
+        Self { timestamp, line, labels: Labels::from_all_pairs(pairs) }
     }
 }
 
@@ -216,6 +224,7 @@ mod tests {
         assert_eq!(streams[0].labels.to_string(), r#"{a="1", b="2"}"#);
         let lines: Vec<_> = streams[0].values.iter().map(|e| (e.timestamp, &*e.line)).collect();
         assert_eq!(lines, [(5, "x<"), (6, "y")]);
+        assert_eq!(streams[0].values[1].labels.to_string(), r#"{p="q"}"#);
     }
 
     #[test]

@@ -159,7 +159,7 @@ async fn fetch_page(
     params.extend(args.step.map(|step| ("step", seconds(step))));
     params.extend(args.interval.map(|interval| ("interval", seconds(interval))));
     params.extend(args.explain.then(|| ("explain", "true".to_owned())));
-    session.client.get("loki/api/v1/query_range", params).await.map_err(|error| {
+    session.client.get_categorized("loki/api/v1/query_range", params).await.map_err(|error| {
         let rejected = error.downcast_ref::<ServerError>().is_some_and(|e| e.status.is_client_error());
         match edge_lines.filter(|_| rejected) {
             Some(edge_lines) => error.context(format!(

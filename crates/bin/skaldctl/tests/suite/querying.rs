@@ -2,7 +2,8 @@
 
 use std::collections::HashMap;
 
-use axum::{Router, extract::Query};
+use axum::{Router, extract::Query, http::HeaderMap};
+use serde_json::json;
 
 use crate::support::{Server, command, finish, serve};
 
@@ -43,6 +44,52 @@ async fn lines_are_read_in_pages() {
             format!("{query}&end=1700000005000000001&limit=3&direction=backward"),
         ]
     );
+}
+
+#[tokio::test]
+async fn lines_of_equal_time_keep_their_order_and_their_labels() {
+    const LEVELS: [&str; 7] = ["info", "warn", "info", "error", "debug", "info", "warn"];
+    // Like a server, this splits the stream by levels unless it is asked for categories.
+    let respond = async |headers: HeaderMap, Query(params): Query<HashMap<String, String>>| {
+        let mut lines = Vec::from_iter(LEVELS.into_iter().enumerate());
+        if params["direction"] == "backward" {
+            lines.reverse();
+        }
+        lines.truncate(params["limit"].parse().unwrap());
+        let time = "1700000001000000000";
+        let streams = if headers
+            .get("x-loki-response-encoding-flags")
+            .is_some_and(|it| it == "categorize-labels,no-empty-series")
+        {
+            let value = |(n, level): &(usize, &str)| {
+                let categories =
+                    json!({"structuredMetadata": {"level": level, "x": "1"}, "parsed": {"app": "new", "x": ""}});
+                json!([time, n.to_string(), categories])
+            };
+            vec![json!({"stream": {"app": "shop", "pod": "a"}, "values": Vec::from_iter(lines.iter().map(value))})]
+        } else {
+            lines.sort_by_key(|(_, level)| *level);
+            let stream = |(n, level): &(usize, &str)| json!({"stream": {"app": "new", "level": level, "pod": "a", "x": ""}, "values": [[time, n.to_string()]]});
+            lines.iter().map(stream).collect()
+        };
+        json!({"data": {"resultType": "streams", "result": streams}}).to_string()
+    };
+    let addr = serve(Router::new().fallback(respond)).await;
+    for batch in ["1", "2", "3", "100"] {
+        for direction in [&["--forward"][..], &[]] {
+            let args =
+                [&["query", "{q=`q`}", "-o", "jsonl", "--addr", &addr, "--batch", batch], direction, &RANGE].concat();
+            let mut records = finish(command(&args), b"").await.records();
+            if direction.is_empty() {
+                records.reverse();
+            }
+            let expected = LEVELS.iter().enumerate().map(|(n, level)| {
+                let labels = json!({"app": "new", "level": level, "pod": "a"});
+                json!({"labels": labels, "line": n.to_string(), "timestamp": "2023-11-14T22:13:21Z"})
+            });
+            assert_eq!(records, Vec::from_iter(expected), "{args:?}");
+        }
+    }
 }
 
 #[tokio::test]
