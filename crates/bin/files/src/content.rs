@@ -13,14 +13,13 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use encoding_rs::{UTF_16BE, UTF_16LE};
+use encoding_rs::{UTF_8, UTF_16BE, UTF_16LE};
 use skald_model::Timestamp;
 
 use crate::{
     archives::{self, Member},
-    charset::{ByLine, Charset},
-    decode::Decoded,
-    encoding::{Archive, CodePage, Decompressed, ZIP_MARK},
+    charset::{Charset, Converted},
+    encoding::{Archive, CodePage, Decompressed, ZIP_MARK, decoded},
     events::{Emit, Event, LogFile, Reason},
     exclude::{Exclude, is_excluded},
     growing::{WholeLines, Writers},
@@ -200,26 +199,18 @@ impl Content<'_> {
         }
         let text = content.text()?;
         let is_pipe = file.modified.is_none();
-        // UTF-16 cannot be cut into lines before it is decoded.
-        let utf16 = self.code_page.filter(|given| [UTF_16LE, UTF_16BE].contains(given));
-        Ok(match text.encoding.or(utf16) {
-            Some(encoding) => {
-                charset.set(Some(Charset::Known(encoding)));
-                Decoded::boxed(text.bytes, encoding)
-            }
-            None if self.code_page.is_some() && (is_pipe || file.is_verbatim) => {
-                Box::new(ByLine::new(text.bytes, self.code_page, charset))
-            }
-            None if is_pipe => text.bytes,
-            None => {
-                let mut input = Lookahead::new(text.bytes);
-                // Converting binary data would waste time, and break the lengths in a journal.
-                match records::detect_binary(&mut input, false) {
-                    Ok(None) => Box::new(ByLine::new(Box::new(input.into_reader()), self.code_page, charset)),
-                    _ => Box::new(input.into_reader()),
-                }
-            }
-        })
+        // A pipe cannot be sampled, and UTF-16 may pass for ASCII.
+        let imposed = self.code_page.filter(|given| is_pipe || [UTF_16LE, UTF_16BE].contains(given));
+        if let Some(encoding) = text.encoding.or(imposed).or(is_pipe.then_some(UTF_8)) {
+            charset.set(Some(Charset::Known(encoding)));
+            return Ok(decoded(text.bytes, encoding));
+        }
+        let mut input = Lookahead::new(text.bytes);
+        // Converting binary data would waste time, and break the lengths in a journal.
+        let is_text =
+            file.is_verbatim && self.code_page.is_some() || records::detect_binary(&mut input, false) == Ok(None);
+        let input = input.into_reader();
+        Ok(if is_text { Box::new(Converted::new(input, self.code_page, charset)) } else { Box::new(input) })
     }
 
     fn split(&self, file: LogFile, text: impl Read, charset: &Cell<Option<Charset>>, emit: Emit<'_>) -> Result<()> {

@@ -4,6 +4,7 @@ use std::io::{self, BufReader, Cursor, Read};
 
 use bzip2::read::MultiBzDecoder;
 use encoding_rs::{UTF_8, UTF_16BE, UTF_16LE};
+use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::read::MultiGzDecoder;
 use lzma_rust2::XzReader;
 
@@ -138,6 +139,15 @@ impl<'a> Decompressed<'a> {
     }
 }
 
+/// Returns a reader of `input` as UTF-8, in which invalid sequences become U+FFFD. Those of UTF-8 itself stay, so that they
+/// can be told from a U+FFFD that was written.
+pub(crate) fn decoded<'a>(input: impl Read + 'a, encoding: CodePage) -> Box<dyn Read + 'a> {
+    match encoding == UTF_8 {
+        true => Box::new(input),
+        false => Box::new(DecodeReaderBytesBuilder::new().encoding(Some(encoding)).build(input)),
+    }
+}
+
 fn unsupported(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::Unsupported, reason)
 }
@@ -198,7 +208,7 @@ mod tests {
     fn read(input: &[u8]) -> Result<(String, String), String> {
         let Text { formats, encoding, bytes } =
             Decompressed::open(input).and_then(|bytes| bytes.text()).map_err(|error| error.to_string())?;
-        let mut text = crate::decode::Decoded::boxed(bytes, encoding.unwrap_or(UTF_8));
+        let mut text = decoded(bytes, encoding.unwrap_or(UTF_8));
         let mut got = String::new();
         text.read_to_string(&mut got).map_err(|error| error.to_string())?;
         Ok((formats.join(", "), got))
@@ -235,6 +245,7 @@ mod tests {
             (utf16("ü\r\n", b"\xff\xfe"), little, "ü\r\n"),
             (swapped(utf16("ü\r\n", b"\xff\xfe")), big, "ü\r\n"),
             (b"\xff\xfe".to_vec(), little, ""),
+            (b"\xff\xfea\0\x3d\xd8b\0c".to_vec(), little, "a\u{fffd}b\u{fffd}"),
             (utf16("no mark", b""), little, "no mark"),
             (swapped(utf16("no mark", b"")), big, "no mark"),
             (gzip(b"a\nb"), "gzip", "a\nb"),

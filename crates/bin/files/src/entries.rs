@@ -1,6 +1,6 @@
 //! Turns raw lines into entries: decodes them, joins stack traces, and gives each entry a timestamp of its own.
 
-use std::{borrow::Cow, collections::BTreeMap};
+use std::collections::BTreeMap;
 
 use anyhow::ensure;
 use regex::Regex;
@@ -15,6 +15,7 @@ use crate::{
     records::Format,
     times::Times,
     traces::{JOINED_BYTES_MAX, continues_trace, ends_traceback, is_trace_line, of_one_container},
+    unreadable::{self, Unreadable},
 };
 
 /// Entries before the first time, such as a header, wait for it up to this number.
@@ -82,7 +83,7 @@ pub struct Entries {
     fallback: Fallback,
     joining: Joining,
     format: Format,
-    charset: Option<Charset>,
+    charset: Charset,
     has_assumed_origin: bool,
     /// The entries that are not handed out yet, with the times of their first lines.
     held: Vec<Entry>,
@@ -98,8 +99,8 @@ pub struct Entries {
     dated: u64,
     /// The lines with a time, less those without one. Stack traces do not count.
     dated_lead: i64,
-    /// Describes the first line or record with bytes that could not be decoded: `line 7 is not UTF-8`.
-    pub first_garbled: Option<String>,
+    /// The characters of the current file that could not be read.
+    pub unreadable: Option<Unreadable>,
     /// The number of entries that state no time.
     pub undated: u64,
 }
@@ -135,7 +136,7 @@ impl Entries {
             has_unused_times: self.has_unused_times,
             format: self.format,
             charset: self.charset,
-            first_garbled: self.first_garbled,
+            unreadable: self.unreadable,
             ..
         } = Self::of_file(file, options, now);
         self.earlier_lines = self.lines;
@@ -143,12 +144,12 @@ impl Entries {
 
     /// Notes the encoding from which the following lines were converted.
     pub fn set_charset(&mut self, charset: Charset) {
-        self.charset = Some(charset);
+        self.charset = charset;
     }
 
     /// Returns the name of the encoding.
     pub fn encoding(&self) -> &'static str {
-        self.charset.map_or(encoding_rs::UTF_8, Charset::encoding).name()
+        self.charset.encoding().name()
     }
 
     /// Describes the format of the timestamps, if there are any.
@@ -159,9 +160,7 @@ impl Entries {
     /// Returns what was assumed for the lines so far.
     pub fn assumptions(&self) -> Vec<Assumption> {
         let mut all = self.times.as_ref().map_or_else(Vec::new, |times| times.assumptions().to_vec());
-        if let Some(Charset::Detected(encoding)) = self.charset
-            && encoding != encoding_rs::UTF_8
-        {
+        if let Charset::Detected(encoding) = self.charset {
             all.push(Assumption::Encoding(encoding.name()));
         }
         if matches!(self.fallback, Fallback::Modified(_)) && self.undated > self.dated {
@@ -202,7 +201,7 @@ impl Entries {
             fallback: Fallback::Error,
             joining,
             format: Format::Lines,
-            charset: None,
+            charset: Charset::Known(encoding_rs::UTF_8),
             has_assumed_origin: false,
             dated: 0,
             held: Vec::new(),
@@ -212,7 +211,7 @@ impl Entries {
             lines: 0,
             earlier_lines: 0,
             dated_lead: 0,
-            first_garbled: None,
+            unreadable: None,
             undated: 0,
         }
     }
@@ -223,13 +222,11 @@ impl Entries {
     /// If times are wanted in verbatim text, and the first lines have none.
     pub fn add(&mut self, line: &[u8], now: i64) -> anyhow::Result<()> {
         self.lines += 1;
-        let text = String::from_utf8_lossy(without_ending(line));
-        let is_garbled =
-            matches!(text, Cow::Owned(_)) || self.is_converted() && text.contains(char::REPLACEMENT_CHARACTER);
-        if is_garbled && self.first_garbled.is_none() {
-            // A line of damaged UTF-8 is not converted, whatever the other lines are.
-            let encoding = if matches!(text, Cow::Owned(_)) { encoding_rs::UTF_8.name() } else { self.encoding() };
-            self.first_garbled = Some(format!("{} is not {encoding}", self.place()));
+        let (text, characters) = unreadable::text_of(without_ending(line), self.charset.encoding());
+        if characters > 0 {
+            let first = || Unreadable { first: self.place(), encoding: self.encoding(), characters: 0 };
+            let so_far = self.unreadable.clone().unwrap_or_else(first);
+            self.unreadable = Some(Unreadable { characters: so_far.characters + characters as u64, ..so_far });
         }
         self.look_for_unused_time(&text, now);
         let found = self.times.as_mut().and_then(|times| times.find(&text));
@@ -278,17 +275,6 @@ impl Entries {
 
     fn may_have_time(&self, line: &str) -> bool {
         self.is_dated() && !is_trace_line(line) && self.times.as_ref().is_some_and(|times| times.may_have_time(line))
-    }
-
-    /// Returns whether invalid bytes may have become U+FFFD already.
-    fn is_converted(&self) -> bool {
-        // The cells of a table were decoded when they became JSON.
-        let is_table = matches!(self.format, Format::Csv { .. } | Format::Extended);
-        match self.charset {
-            Some(charset) => is_table || charset.encoding() != encoding_rs::UTF_8,
-            // Only a pipe has invalid bytes without an encoding.
-            None => is_table && self.fallback == Fallback::Clock,
-        }
     }
 
     /// Names the current line for the user.

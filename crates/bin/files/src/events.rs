@@ -71,7 +71,7 @@ impl LogFile {
 pub enum Event {
     /// The records of this file follow.
     Begin(LogFile),
-    /// The encoding of the current file, once its first bytes or a line that is not UTF-8 have decided it.
+    /// The encoding of the current file, once it is decided. The records before it are ASCII.
     Charset(Charset),
     /// Records of the current file.
     Records(Chunk),

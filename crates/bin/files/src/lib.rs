@@ -4,12 +4,13 @@
 //!
 //! - `sources`, `exclude`: find the files. `names`: what their paths say about their rotation and their service.
 //! - `reader`: [`Reader`], which reports `events`. `stop` ends it early.
-//! - `content`: the steps for one file. `archives` and `encoding` unpack it, `charset` and `decode` convert it to UTF-8,
+//! - `content`: the steps for one file. `archives` and `encoding` unpack it, `charset` converts it to UTF-8,
 //!   and `zeros` and `growing` leave out what is no line.
 //! - `records`: recognises the format of the text, and cuts it into records. `lines` passes them on in chunks.
 //! - `sample`: decides once how the file states its `times`, within the user's `options`.
 //! - `rotation`: decides its stream.
-//! - `entries`: [`Entries`], which joins lines (`traces`), gives each entry its time, and lists each `assumption`.
+//! - `entries`: [`Entries`], which joins lines (`traces`), gives each entry its time, lists each `assumption`,
+//!   and counts the `unreadable` characters.
 //!
 //! The entries of a file depend on that file alone, so a server recognises them if they are pushed again.
 //!
@@ -19,7 +20,6 @@ mod archives;
 mod assumption;
 mod charset;
 mod content;
-mod decode;
 mod encoding;
 mod entries;
 mod events;
@@ -38,6 +38,7 @@ mod stop;
 mod tests;
 mod times;
 mod traces;
+mod unreadable;
 mod zeros;
 
 pub use assumption::Assumption;
@@ -51,3 +52,4 @@ pub use options::EntryOptions;
 pub use reader::{Reader, read_lines};
 pub use sources::Sources;
 pub use stop::Stop;
+pub use unreadable::Unreadable;

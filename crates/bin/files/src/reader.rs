@@ -8,8 +8,7 @@ use skald_model::Timestamp;
 
 use crate::{
     content::{Content, MODIFIED_MIN, name_of, open},
-    decode::Decoded,
-    encoding::{Archive, CodePage, Decompressed},
+    encoding::{Archive, CodePage, Decompressed, decoded},
     events::{Emit, Event},
     exclude::Exclude,
     growing::Writers,
@@ -25,7 +24,7 @@ use crate::{
 pub struct Reader {
     /// Ends the reading early.
     pub stop: Stop,
-    /// The encoding of text that does not show its own.
+    /// The encoding of pipes, and of files that have no byte order mark and are not UTF-8.
     pub code_page: Option<CodePage>,
     /// Passes on the lines of the arguments as they are, unless they are folders, archives or one JSON array. The
     /// failure of an argument then ends the reading.
@@ -103,7 +102,7 @@ pub fn read_lines(path: &Path, note: impl Fn(&str), mut emit: impl FnMut(Chunk) 
     if !text.formats.is_empty() {
         note(&format!("{} is read as {}", name_of(path), text.formats.join(", ")));
     }
-    let text = Decoded::boxed(text.bytes, text.encoding.unwrap_or(UTF_8));
+    let text = decoded(text.bytes, text.encoding.unwrap_or(UTF_8));
     let mut has_emit_failed = false;
     let emit = &mut |chunk| emit(chunk).inspect_err(|_| has_emit_failed = true);
     let outcome = Chunks::collect(emit, |out| lines::split(text, out));

@@ -1,6 +1,7 @@
 //! Whole files, from their bytes to their entries.
 
 mod bytes;
+mod encodings;
 mod identity;
 mod times;
 
@@ -12,7 +13,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use crate::{Assumption, Entries, Entry, EntryOptions, Event, LogFile, Reader, Sources};
+use crate::{Assumption, Entries, Entry, EntryOptions, Event, LogFile, Reader, Sources, Unreadable};
 
 /// Files that were last changed at noon on 2026-06-15.
 struct Folder(tempfile::TempDir);
@@ -53,6 +54,7 @@ struct Read {
     /// The distinct entries of each stream, as a server keeps them.
     stored: BTreeSet<(PathBuf, i64, String)>,
     assumptions: Vec<Assumption>,
+    unreadable: Vec<Unreadable>,
     entries: Vec<(String, Entry)>,
     notes: Vec<String>,
 }
@@ -88,6 +90,7 @@ impl Read {
                     self.entries.push((file.service(), entry));
                 }
                 self.assumptions.extend(entries.assumptions());
+                self.unreadable.extend(entries.unreadable.take());
             }
             (Event::LeftOut(file), _) => self.notes.push(file.to_string()),
             _ => {}

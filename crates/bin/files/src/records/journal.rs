@@ -19,7 +19,7 @@ pub(super) fn split(mut text: impl Read, out: &mut Chunks<'_>) -> Result<()> {
             parser.feed(&buffer[..length])
         }
         for entry in parser.take_entries() {
-            out.add(object(entry.fields()))?;
+            out.add(object(entry.fields().map(|(name, value)| (name.as_bytes(), value))))?;
         }
         out.flush()?;
         if length == 0 {

@@ -107,7 +107,7 @@ pub(super) fn split_extended(text: impl Read, out: &mut Chunks<'_>) -> Result<()
 
 #[derive(Default)]
 struct Columns {
-    names: Vec<String>,
+    names: Vec<Vec<u8>>,
     /// The columns that make up the time, unless it is in one of the usual fields.
     time: Vec<usize>,
     /// The suffix that the format gives each time.
@@ -120,16 +120,17 @@ impl Columns {
     fn new<'a>(header: impl Iterator<Item = &'a [u8]>, zone: &'static str) -> Self {
         let name = |(at, cell): (usize, &[u8])| match cell.trim_ascii() {
             [] => unnamed(at),
-            name => String::from_utf8_lossy(name).into_owned(),
+            name => name.to_vec(),
         };
-        let names: Vec<String> = header.enumerate().map(name).collect();
-        let named = |wanted: &str| names.iter().position(|name| name.eq_ignore_ascii_case(wanted));
+        let names: Vec<Vec<u8>> = header.enumerate().map(name).collect();
+        let texts = Vec::from_iter(names.iter().map(|name| String::from_utf8_lossy(name)));
+        let named = |wanted: &str| texts.iter().position(|name| name.eq_ignore_ascii_case(wanted));
         let time = match (named("date"), named("time")) {
             (Some(date), Some(clock)) => vec![date, clock],
-            _ if names.iter().any(|name| FIELDS.contains(&name.as_str())) => Vec::new(),
-            _ => Vec::from_iter(names.iter().position(|name| is_time(name))),
+            _ if texts.iter().any(|name| FIELDS.contains(&&**name)) => Vec::new(),
+            _ => Vec::from_iter(texts.iter().position(|name| is_time(name))),
         };
-        let named_zone = time.iter().find_map(|at| column_zone::of_name(&names[*at]));
+        let named_zone = time.iter().find_map(|at| column_zone::of_name(&texts[*at]));
         Self { names, time, zone, named_zone }
     }
 
@@ -139,13 +140,13 @@ impl Columns {
         let time = [&parts.join(&b' '), self.zone.as_bytes()].concat();
         let with_zone = self.named_zone.as_ref().and_then(|zone| column_zone::added(str::from_utf8(&time).ok()?, zone));
         let time = with_zone.map_or(time, String::into_bytes);
-        let time = (!parts.is_empty()).then_some((FIELDS[0], &*time));
-        object(self.names.iter().map(String::as_str).zip(cells.iter().copied()).chain(time))
+        let time = (!parts.is_empty()).then_some((FIELDS[0].as_bytes(), &*time));
+        object(self.names.iter().map(Vec::as_slice).zip(cells.iter().copied()).chain(time))
     }
 }
 
-fn unnamed(index: usize) -> String {
-    format!("column_{}", index + 1)
+fn unnamed(index: usize) -> Vec<u8> {
+    format!("column_{}", index + 1).into_bytes()
 }
 
 fn is_time(name: &str) -> bool {

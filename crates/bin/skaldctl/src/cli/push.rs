@@ -16,10 +16,12 @@ Times without a zone are read in the local one, or in that of --timezone, such a
 'timestamp [UTC]' overrides the option. In the hour that repeats when daylight saving time ends, lines keep their \
 order.
 
-Encodings: A line that is valid UTF-8 stays as it is, and so do the valid characters of a line that is mostly UTF-8. \
-The other lines of a file share one encoding, which is guessed from the first of them unless --encoding names it. A \
-guess from a few words may be wrong, so the summary names it. --encoding takes the names of the WHATWG Encoding \
-Standard. Bytes that cannot be decoded become U+FFFD, with a warning. Runs of zero bytes, as after copytruncate, are \
+Encodings: A file has one encoding. Without a byte order mark, the 8 MiB from its first byte beyond ASCII decide. It \
+is UTF-8 if they have valid characters beyond ASCII, and at least as many as invalid sequences. Otherwise it is in the \
+encoding that --encoding names, or in a guessed one. A guess from a few words may be wrong, so the summary names it. \
+--encoding takes the names of the WHATWG Encoding Standard. Bytes that cannot be decoded become U+FFFD. A warning \
+counts the unreadable characters and names the first line with one, as in a file that mixes encodings. It misses a \
+line of UTF-8 that is also valid in the file's East Asian encoding. Runs of zero bytes, as after copytruncate, are \
 removed.
 
 Timestamps: Dates within messages are ignored. Several programs may write to one file, so a plausible timestamp in \
@@ -56,9 +58,9 @@ Unfinished lines: A last line without a line break waits for the next push while
 writing. Where that cannot be seen, as without /proc or for another user's file, it waits until the file has been \
 unchanged for a minute.
 
-Pipes: Input is read as UTF-8 unless you name an encoding, and its first timestamp sets the format. After Ctrl-C, \
-SIGTERM or SIGHUP, the command reads for up to one more second, sends what it has read, and ends by that signal. It \
-gives up after 8 seconds, or at a second signal.";
+Pipes: Input is read as UTF-8. With --encoding, all of it is converted, even if it looks like UTF-8. Its first \
+timestamp sets the format. After Ctrl-C, SIGTERM or SIGHUP, the command reads for up to one more second, sends what \
+it has read, and ends by that signal. It gives up after 8 seconds, or at a second signal.";
 
 #[derive(Debug, Args)]
 #[command(
@@ -76,7 +78,7 @@ pub(crate) struct PushArgs {
     /// Leave out the files and folders that match this pattern, such as '*.py' or proc, also in archives; repeatable
     #[arg(long, value_name = "PATTERN")]
     pub(crate) exclude: Vec<Exclude>,
-    /// Encoding of lines that are not UTF-8, such as windows-1252, cp949, gbk or shift_jis [default: detected]
+    /// Encoding of files that are not UTF-8, such as windows-1252, cp949, gbk or shift_jis [default: detected]
     #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
     pub(crate) encoding: Option<CodePage>,
     /// With --labels: read timestamps from the lines instead of using the current time

@@ -106,6 +106,8 @@ struct Push<'a> {
     last_read: Instant,
     /// Those about the current file, beside its assumptions.
     remarks: Vec<Remark>,
+    /// The number of unreadable characters that a warning about the current pipe has named.
+    warned_characters: u64,
     summary: Summary,
     /// The table of a dry run, which gets the entries in place of the server.
     preview: Option<Preview>,
@@ -135,6 +137,7 @@ impl<'a> Push<'a> {
             current: None,
             last_read: Instant::now(),
             remarks: Vec::new(),
+            warned_characters: 0,
             summary: Summary::default(),
             preview: args.dry_run.then(Preview::default),
             has_entries: false,
@@ -196,14 +199,16 @@ impl<'a> Push<'a> {
 
     async fn add(&mut self, chunk: &Chunk) -> Result<()> {
         let Some((file, entries)) = &mut self.current else { return Ok(()) };
-        let was_intact = entries.first_garbled.is_none();
         chunk.iter().try_for_each(|line| entries.add(line, session::now()))?;
-        let garbled = if was_intact { entries.first_garbled.clone().map(Remark::garbled) } else { None };
         let has_lone_returns = file.is_plain_text()
             && chunk.last().is_some_and(|line| !line.contains(&b'\n') && line.trim_ascii().contains(&b'\r'));
-        self.remarks.extend(garbled.into_iter().chain(has_lone_returns.then(Remark::lone_returns)));
+        self.remarks.extend(has_lone_returns.then(Remark::lone_returns));
         // A pipe may never end.
         if file.modified.is_none() && file.is_named {
+            if let Some(unreadable) = entries.unreadable.as_ref().filter(|_| self.warned_characters == 0) {
+                self.warned_characters = unreadable.characters;
+                self.remarks.push(Remark::unreadable(unreadable));
+            }
             self.remarks.drain(..).for_each(|remark| self.pusher.warn(&remark.full()));
         }
         let complete = entries.take_complete();
@@ -258,6 +263,8 @@ impl<'a> Push<'a> {
     /// Adds a file that is read to the summary, or to the table.
     fn report(&mut self, file: &LogFile, entries: &Entries) {
         let (mut remarks, zone) = (std::mem::take(&mut self.remarks), &self.session.zone);
+        let warned = std::mem::take(&mut self.warned_characters);
+        remarks.extend(entries.unreadable.iter().filter(|all| all.characters > warned).map(Remark::unreadable));
         if let Some(preview) = &mut self.preview {
             return preview.end_file(&file.name, entries, &remarks, zone);
         }

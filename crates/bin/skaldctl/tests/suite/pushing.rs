@@ -199,7 +199,13 @@ async fn code_pages_times_and_stack_traces() {
         ("--encoding=gbk", b"a\xff", 0, &["a\u{fffd}"], "line 1 is not GBK"),
         ("--encoding=latin1", b"\xc3\xbc \xc3", 0, &["ü \u{fffd}"], "line 1 is not UTF-8"),
         ("--encoding=cp850", b"", 2, &[], "iconv -f cp850"),
-        ("--encoding=utf-8", b"a\nb \xff", 0, &["a", "b \u{fffd}"], "line 2 is not UTF-8"),
+        (
+            "--encoding=utf-8",
+            b"a\nb \xff\n\xff",
+            0,
+            &["a", "b \u{fffd}", "\u{fffd}"],
+            "line 2 is not UTF-8; 2 characters in all",
+        ),
         ("-", b"a\nK\xf6ln", 0, &["a", "Köln"], "encoding detected: stdin (windows-1252)"),
         ("--quiet", b"a\rb\r", 0, &["a\rb\r"], "CR alone"),
         (
@@ -217,6 +223,22 @@ async fn code_pages_times_and_stack_traces() {
         assert!(run.code == Some(code) && run.stderr.contains(message), "{option}: {}", run.stderr);
         assert_eq!(lines(&server.received()).concat(), expect, "{option}");
     }
+}
+
+#[tokio::test]
+async fn a_pipe_has_the_named_encoding_and_its_unreadable_characters_are_counted_to_its_end() {
+    let server = Server::start([(204, ""); 3]).await;
+    let mut command = command(&["push", "-l", "app=shop", "--encoding=euc-kr", "--addr", &server.addr]);
+    let mut child = command.spawn().unwrap();
+    let (mut stdin, mut stderr) = (child.stdin.take().unwrap(), BufReader::new(child.stderr.take().unwrap()).lines());
+    // The first line is also valid UTF-8.
+    stdin.write_all(b"\xc3\xbc\xc5\xa9\n\xff\n").await.unwrap();
+    assert!(stderr.next_line().await.unwrap().unwrap().contains("line 2 is not EUC-KR; 1 character in all"));
+    stdin.write_all(b"\xff\n").await.unwrap();
+    drop(stdin);
+    assert!(stderr.next_line().await.unwrap().unwrap().contains("line 2 is not EUC-KR; 2 characters in all"));
+    assert!(child.wait().await.unwrap().success());
+    assert_eq!(lines(&server.received()).concat(), ["체크", "\u{fffd}", "\u{fffd}"]);
 }
 
 #[tokio::test]
@@ -273,7 +295,7 @@ async fn only_a_doubt_gets_a_note() {
         (&[("a", zoned.as_bytes())], &format, "--time-format or --time-field does not match"),
         (&[("a", zoned.as_bytes()), (".b", b"b")], &[], "hidden, and left out"),
         (&[("a", b"2024-01-01T10:00:00Z a\n10:00:01 b\n")], &[], "some lines look like records"),
-        (&[("a.csv", b"time,text\n2024-01-01T10:00:00Z,Jos\xc3\xa9 M\xc3\n")], &[], "warning: invalid bytes"),
+        (&[("a.csv", b"time,text\n2024-01-01T10:00:00Z,Jos\xc3\xa9 M\xc3\n")], &[], "warning: unreadable characters"),
     ];
     for (files, options, start) in cases {
         let folder = tempfile::tempdir().unwrap();

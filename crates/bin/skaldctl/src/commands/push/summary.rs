@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use skald_files::{Assumption, LeftOut, Reason};
+use skald_files::{Assumption, LeftOut, Reason, Unreadable};
 
 use crate::table::counted;
 
@@ -63,9 +63,10 @@ impl Remark {
         Self { is_warning: false, kind, detail, advice }
     }
 
-    pub(super) fn garbled(description: String) -> Self {
-        let detail = Some(description);
-        Self { is_warning: true, kind: "invalid bytes are sent as U+FFFD", detail, advice: "see --encoding" }
+    pub(super) fn unreadable(Unreadable { first, encoding, characters }: &Unreadable) -> Self {
+        let detail = Some(format!("{first} is not {encoding}; {} in all", counted(*characters, "character")));
+        let advice = "see --encoding, or convert the lines to UTF-8";
+        Self { is_warning: true, kind: "unreadable characters are replaced", detail, advice }
     }
 
     pub(super) fn lone_returns() -> Self {
