@@ -1,4 +1,4 @@
-//! Turns raw lines into entries: decodes them, joins stack traces, and gives each entry a timestamp of its own.
+//! Turns raw lines into entries: decodes them, joins stack traces and bodies, and gives each entry a timestamp of its own.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,14 @@ use skald_model::{Labels, level};
 
 use crate::{
     assumption::Assumption,
+    bodies,
     charset::Charset,
     events::LogFile,
     lines::without_ending,
     options::EntryOptions,
     records::Format,
-    times::Times,
-    traces::{JOINED_BYTES_MAX, continues_trace, ends_traceback, is_trace_line, of_one_container},
+    times::{Times, has_any_time},
+    traces::{JOINED_BYTES_MAX, continues_trace, ends_traceback, is_trace_line, of_one_container, without_container},
     unreadable::{self, Unreadable},
 };
 
@@ -57,6 +58,12 @@ enum Joining {
     /// those are joined as long as most lines have a time.
     Likely,
     AllBut(Regex),
+}
+
+/// A line of JSON that the record before it quotes.
+struct Body {
+    /// A body is written before its record, so one with a later time may be a record without a level.
+    may_be_record: bool,
 }
 
 /// The time of the entries before the first stated one, if they can wait no longer.
@@ -184,7 +191,7 @@ impl Entries {
             !open.text.starts_with('#') && pairs.all(|(a, b)| a == b || a.is_ascii_digit() && b.is_ascii_digit())
         });
         let is_dated = begins_alike || self.times.as_mut().is_some_and(|times| times.find(&start).is_some());
-        if self.continues(&start, is_dated) {
+        if self.body(&start).is_some() || self.continues(&start, is_dated) {
             self.held.pop();
         }
     }
@@ -229,10 +236,14 @@ impl Entries {
             self.unreadable = Some(Unreadable { characters: so_far.characters + characters as u64, ..so_far });
         }
         self.look_for_unused_time(&text, now);
-        let found = self.times.as_mut().and_then(|times| times.find(&text));
-        let continues = self.continues(&text, found.is_some());
+        let body = self.body(&text);
+        let found = self.times.as_mut().filter(|_| body.is_none()).and_then(|times| times.find(&text));
+        let continues = body.is_some() || self.continues(&text, found.is_some());
         let fits = self.held.last().is_some_and(|open| open.text.len() + text.len() < JOINED_BYTES_MAX);
         if continues && fits {
+            if body.is_some_and(|body| body.may_be_record) {
+                self.first_joined.get_or_insert(self.lines);
+            }
             self.join(&text, found.is_some(), line.len());
             return Ok(());
         }
@@ -293,6 +304,23 @@ impl Entries {
         if self.has_unused_times || self.probed_lines >= UNDATED_MAX {
             (self.probe, self.probed_lines) = (None, 0);
         }
+    }
+
+    /// Returns `None` unless `line` is a body. In a log of text, JSON is a record only with a time and a level of its own.
+    fn body(&mut self, line: &str) -> Option<Body> {
+        let may_join = matches!(self.joining, Joining::Likely | Joining::Traces) && self.is_dated();
+        let times = self.times.as_mut().filter(|times| may_join && times.is_mostly_text)?;
+        // The search for a brace spares most lines the pattern of containers.
+        if !line.contains('{') || !bodies::is_object(without_container(line)) {
+            return None;
+        }
+        let (start, object) = of_one_container(&self.held.last()?.text, line)?;
+        if bodies::is_object(start) {
+            return None;
+        }
+        let time = times.find(object);
+        let is_record = bodies::has_level_field(object) && (time.is_some() || has_any_time(object));
+        (!is_record).then(|| Body { may_be_record: time.is_some_and(|time| times.follows_soon(time)) })
     }
 
     fn continues(&mut self, line: &str, is_dated: bool) -> bool {

@@ -9,7 +9,7 @@
 //! - `records`: recognises the format of the text, and cuts it into records. `lines` passes them on in chunks.
 //! - `sample`: decides once how the file states its `times`, within the user's `options`.
 //! - `rotation`: decides its stream.
-//! - `entries`: [`Entries`], which joins lines (`traces`), gives each entry its time, lists each `assumption`,
+//! - `entries`: [`Entries`], which joins lines (`traces`, `bodies`), gives each entry its time, lists each `assumption`,
 //!   and counts the `unreadable` characters.
 //!
 //! The entries of a file depend on that file alone, so a server recognises them if they are pushed again.
@@ -18,6 +18,7 @@
 
 mod archives;
 mod assumption;
+mod bodies;
 mod charset;
 mod content;
 mod encoding;

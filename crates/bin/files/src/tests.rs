@@ -1,5 +1,6 @@
 //! Whole files, from their bytes to their entries.
 
+mod bodies;
 mod bytes;
 mod encodings;
 mod identity;

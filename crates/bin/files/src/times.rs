@@ -14,7 +14,12 @@ use std::borrow::Cow;
 use jiff::{civil::Date, tz::TimeZone};
 use skald_timestamps::FIELDS;
 
-use crate::{assumption::Assumption, options::EntryOptions, traces::is_trace_line};
+use crate::{
+    assumption::Assumption,
+    bodies,
+    options::EntryOptions,
+    traces::{is_trace_line, without_container},
+};
 use calendar::{Calendar, Cursor, DAY_NS};
 use fields::Fields;
 use position::{Found, Position, without_colours};
@@ -74,6 +79,8 @@ pub(crate) struct Times {
     assumptions: Vec<Assumption>,
     /// True if every record begins with a timestamp, so that the lines without one continue it.
     pub(crate) starts_records: bool,
+    /// True if, in addition, the sample has no more lines of JSON than records of text, which may then quote them.
+    pub(crate) is_mostly_text: bool,
     /// A timestamp of the sample, if its day and its month cannot be told apart.
     pub(crate) ambiguous: Option<String>,
 }
@@ -95,6 +102,7 @@ impl Times {
             first: None,
             assumptions: Vec::new(),
             starts_records: false,
+            is_mostly_text: false,
             ambiguous: None,
         }
     }
@@ -121,10 +129,13 @@ impl Times {
                     <= if dated <= 2 { dated * LINES_PER_FIRST_RECORD_MAX } else { dated * LINES_PER_RECORD_MAX }
         });
 
+        self.is_mostly_text = self.starts_records && self.has_mostly_text(&first);
+
         let is_json = json.len() > dated;
         let has_unusual_field = !self.has_own_field && !FIELDS.contains(&self.fields.first());
-        if has_unusual_field && !is_json {
+        if (has_unusual_field || self.fields.is_fallback()) && !is_json {
             // Among records of text, such JSON is the body of a request, and its times are not the record's.
+            // The few records of JSON beside it have a usual field.
             self.fields = Fields::usual();
         }
         let is_in_order = self.fit_calendar(if is_json { &json } else { &text }, is_json, later, named);
@@ -139,6 +150,12 @@ impl Times {
         self.others = self.judge_others(&lines);
         self.is_shared = self.is_mostly_of_others(&lines);
         self
+    }
+
+    fn has_mostly_text(&self, sample: &[Cow<'_, str>]) -> bool {
+        let (objects, text): (Vec<&str>, Vec<&str>) =
+            sample.iter().map(|line| &**line).partition(|line| bodies::is_object(without_container(line)));
+        self.outside_traces(&text).iter().flatten().filter(|found| self.is_in_position(found)).count() >= objects.len()
     }
 
     /// Returns the timestamp of each line that may begin a record.
@@ -255,8 +272,7 @@ impl Times {
     pub(crate) fn may_have_time(&self, record: &str) -> bool {
         if self.fields.values(record).is_some() {
             let is_among_json = self.first.is_some_and(|(_, is_json)| is_json);
-            return is_among_json
-                && position::find(record, None, None, true).is_some_and(|found| !found.written.is_weak);
+            return is_among_json && has_any_time(record);
         }
         let line = without_colours(record);
         let Some(found) = self.in_line(&line) else { return false };
@@ -272,6 +288,11 @@ impl Times {
     /// Returns whether `line` has a time that the next record might have, in whatever position.
     pub(crate) fn has_next_time(&self, line: &str) -> bool {
         self.in_line(&without_colours(line)).is_some_and(|found| self.may_be_of_another_program(&found))
+    }
+
+    /// Returns whether `time` is later than that of the last record, and near enough for the next one.
+    pub(crate) fn follows_soon(&self, time: LineTime) -> bool {
+        self.cursor.last.is_some_and(|last| (1..NEXT_NS_MAX).contains(&time.nanos.saturating_sub(last)))
     }
 
     fn may_be_of_another_program(&self, found: &Found<'_>) -> bool {
@@ -375,6 +396,11 @@ impl Times {
             format.to_owned()
         })
     }
+}
+
+/// Returns whether `line` has a timestamp, in whatever field or position.
+pub(crate) fn has_any_time(line: &str) -> bool {
+    position::find(line, None, None, true).is_some_and(|found| !found.written.is_weak)
 }
 
 #[cfg(test)]

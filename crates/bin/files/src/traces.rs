@@ -32,12 +32,17 @@ pub(crate) fn ends_traceback(start: &str, line: &str) -> bool {
     is_name && frame.any(|earlier| earlier.starts_with("  File \""))
 }
 
-/// Docker Compose writes the name of a container before each line, as in `web-1  | text`. Returns both texts without that
-/// prefix, or `None` if they are of two containers.
+/// Docker Compose writes the name of a container before each line, as in `web-1  | text`.
+static PREFIX: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"^(?:\x1b\[[0-9;]+m)?([a-z][a-z0-9_.-]*) +\| ?(?:\x1b\[0m ?)?").expect("a constant pattern")
+});
+
+pub(crate) fn without_container(line: &str) -> &str {
+    &line[PREFIX.find(line).map_or(0, |prefix| prefix.end())..]
+}
+
+/// Returns both texts without the name of their container, or `None` if they are of two containers.
 pub(crate) fn of_one_container<'a>(start: &'a str, line: &'a str) -> Option<(&'a str, &'a str)> {
-    static PREFIX: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r"^(?:\x1b\[[0-9;]+m)?([a-z][a-z0-9_.-]*) +\| ?(?:\x1b\[0m ?)?").expect("a constant pattern")
-    });
     let Some(own) = PREFIX.captures(line) else { return Some((start, line)) };
     let Some(first) = PREFIX.captures(start) else { return Some((start, line)) };
     (first[1] == own[1]).then(|| (&start[first[0].len()..], &line[own[0].len()..]))

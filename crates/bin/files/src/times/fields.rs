@@ -52,6 +52,11 @@ impl Fields {
         &self.paths[0]
     }
 
+    /// Returns whether [`Self::choose`] has found no field that most records share.
+    pub(super) fn is_fallback(&self) -> bool {
+        self.paths == FIELDS[..CERTAIN_FIELDS]
+    }
+
     /// Returns the values that may be the time, or `None` if `record` is no JSON.
     pub(super) fn values<'a>(&self, record: &'a str) -> Option<impl Iterator<Item = Cow<'a, str>> + use<'a>> {
         let mut values = record.starts_with('{').then(|| json_fields(record.as_bytes(), &self.paths).ok())??;
