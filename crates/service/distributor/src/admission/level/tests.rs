@@ -574,6 +574,15 @@ fn an_unknown_word_in_the_header_keeps_the_place_of_the_level() {
 }
 
 #[test]
+fn a_body_on_a_later_line_gives_no_level() {
+    for body in [r#"{"level":"debug"}"#, r#"{"status":"error"}"#, r#"web-1  | {"msg":"WARN x"}"#] {
+        check_wrapped(&format!("12:00:00 got:\n{body}"), "unknown");
+        check_wrapped(&format!("12:00:00 level=info got:\n{body}"), "info");
+        check_wrapped(&format!("12:00:00 got:\n{body}\n\tat a.B.c(B.java:1)"), "error");
+    }
+}
+
+#[test]
 fn events_of_windows() {
     for (number, level) in [(0, "info"), (1, "critical"), (2, "error"), (3, "warn"), (4, "info"), (5, "trace")] {
         for event in [

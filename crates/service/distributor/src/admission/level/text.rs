@@ -3,7 +3,7 @@
 
 use std::ops::{ControlFlow::Continue, Range};
 
-use memchr::memchr3;
+use memchr::{memchr, memchr3, memrchr};
 use skald_logql::stage::line_fields::{
     Layout, Member, VisitMember, first_object, json, name_of_key, pairs, without_colors,
 };
@@ -20,7 +20,7 @@ use super::{
 
 impl LevelDetector<'_> {
     pub(super) fn of_text(&self, line: &[u8], nesting: usize) -> Option<Found<'static>> {
-        let found = self.of_words_and_fields(line, nesting);
+        let found = self.of_words_and_fields(without_body(line), nesting);
         let Some(priority) = of_priority(line) else { return found };
         match found {
             // A sender may give every line `<14>`, but the kernel writes `INFO: task blocked` as an error.
@@ -132,6 +132,13 @@ fn value_of(line: &[u8], place: Range<usize>, pair: &Member<'_>) -> Range<usize>
     let is_quoted = line[start] == b'"';
     let len = if is_quoted { None } else { memchr3(b']', b'|', b',', pair.value.text) };
     start..len.map_or(place.end, |len| start + len)
+}
+
+/// Returns `entry` up to a later line with an object. Such a body, as of a response, describes something else.
+fn without_body(entry: &[u8]) -> &[u8] {
+    let Some(first_end) = memchr(b'\n', entry) else { return entry };
+    let Some(object) = first_object(&entry[first_end..]) else { return entry };
+    &entry[..memrchr(b'\n', &entry[..first_end + object]).unwrap_or(first_end)]
 }
 
 fn starts_with_pair(line: &[u8]) -> bool {
