@@ -62,7 +62,7 @@ enum Joining {
 
 /// A line of JSON that the record before it quotes.
 struct Body {
-    /// A body is written before its record, so one with a later time may be a record without a level.
+    /// True if the body names a level, or has a later time than its record, although a body is written first.
     may_be_record: bool,
 }
 
@@ -85,6 +85,8 @@ pub struct Entries {
     first_joined: Option<u64>,
     /// The number of lines with a time that were joined to the last entry.
     joined_times: u64,
+    /// True if the last entry has a body.
+    has_body: bool,
     /// See [`Assumption::IgnoredTime`].
     first_ignored: Option<String>,
     fallback: Fallback,
@@ -204,6 +206,7 @@ impl Entries {
             has_unused_times: false,
             first_joined: None,
             joined_times: 0,
+            has_body: false,
             first_ignored: None,
             fallback: Fallback::Error,
             joining,
@@ -241,13 +244,14 @@ impl Entries {
         let continues = body.is_some() || self.continues(&text, found.is_some());
         let fits = self.held.last().is_some_and(|open| open.text.len() + text.len() < JOINED_BYTES_MAX);
         if continues && fits {
+            self.has_body |= body.is_some();
             if body.is_some_and(|body| body.may_be_record) {
                 self.first_joined.get_or_insert(self.lines);
             }
             self.join(&text, found.is_some(), line.len());
             return Ok(());
         }
-        self.joined_times = 0;
+        (self.joined_times, self.has_body) = (0, false);
         if let Some((times, found)) = self.times.as_mut().zip(found) {
             times.accept(found);
         } else if self.first_ignored.is_none() && !self.is_verbatim() && self.may_have_time(&text) {
@@ -306,7 +310,8 @@ impl Entries {
         }
     }
 
-    /// Returns `None` unless `line` is a body. In a log of text, JSON is a record only with a time and a level of its own.
+    /// Returns `None` unless `line` is a body. In a log of text, JSON is a record if it has a level, and a time or a message.
+    /// After a first body, a level or a time is enough, so that a program that goes on in JSON keeps its records.
     fn body(&mut self, line: &str) -> Option<Body> {
         let may_join = matches!(self.joining, Joining::Likely | Joining::Traces) && self.is_dated();
         let times = self.times.as_mut().filter(|times| may_join && times.is_mostly_text)?;
@@ -319,8 +324,17 @@ impl Entries {
             return None;
         }
         let time = times.find(object);
-        let is_record = bodies::has_level_field(object) && (time.is_some() || has_any_time(object));
-        (!is_record).then(|| Body { may_be_record: time.is_some_and(|time| times.follows_soon(time)) })
+        let signs = bodies::Signs::of(object);
+        let has_time = || time.is_some() || has_any_time(object);
+        let is_record = if self.has_body {
+            signs.has_level || has_time()
+        } else {
+            signs.has_level && (signs.has_message || has_time())
+        };
+        let may_be_record = signs.has_level
+            || signs.names_level && signs.has_message
+            || time.is_some_and(|time| times.follows_soon(time));
+        (!is_record).then_some(Body { may_be_record })
     }
 
     fn continues(&mut self, line: &str, is_dated: bool) -> bool {

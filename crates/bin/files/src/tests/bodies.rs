@@ -16,7 +16,7 @@ const HEADERS: [&str; 4] = [
     "Mar 20 15:04:~ web shop[7]: response",
 ];
 
-const BODIES: [&str; 10] = [
+const BODIES: [&str; 11] = [
     r#"{"code":"DOWN"}"#,
     r#"{"code":"DOWN","timestamp":"2026-03-20T13:00:00Z"}"#,
     r#"{"timestamp":"2026-03-20T13:00:00Z","battery_level":3,"status":"error"}"#,
@@ -27,6 +27,7 @@ const BODIES: [&str; 10] = [
     r#"[{"timestamp":"2026-03-20T13:00:00Z"}]"#,
     r#"[{"id":1},{"id":2}]"#,
     "{\n  \"timestamp\": \"2026-03-20T13:00:00Z\"\n}",
+    r#"{"e":"trade","time":"2026-03-20T13:00:00Z","s":"BTCUSDT"}"#,
 ];
 
 const TRACES: [&str; 4] = [
@@ -36,7 +37,9 @@ const TRACES: [&str; 4] = [
     "\nTraceback (most recent call last):\n  File \"a.py\"\nshop.Refused: no",
 ];
 
-const RECORDS: [&str; 5] = [
+const RECORDS: [&str; 7] = [
+    r#"{"time":"2026-03-20T15:04:~Z","fields":{"level":"error"}}"#,
+    r#"{"time":"2026-03-20T15:04:~Z","record":{"level":{"name":"ERROR"}}}"#,
     r#"{"time":"2026-03-20T15:04:~Z","level":"info"}"#,
     r#"{"level":30,"time":"2026-03-20T15:04:~Z"}"#,
     r#"{"@t":"2026-03-20T15:04:~Z","@l":"Warning"}"#,
@@ -108,6 +111,39 @@ fn a_record_may_have_its_time_in_any_field() {
     let entries =
         numbered([HEADERS[0], r#"{"logged":"2026-03-20T15:04:~Z","level":"info"}"#, HEADERS[0]].map(str::to_owned));
     assert_eq!(read(&entries).texts(), entries);
+}
+
+#[test]
+fn a_level_and_a_message_make_a_record() {
+    for record in [
+        r#"{"level":"error","message":"db down"}"#,
+        r#"{"time":"2026-03-20T15:04:~Z","level":"error","msg":"cut of"#,
+        r#"{"time":"2026-03-20T15:04:~Z","level":"error","msg":"m"} (7 bytes)"#,
+    ] {
+        let entries = numbered([HEADERS[0], HEADERS[0], record, HEADERS[0]].map(str::to_owned));
+        assert_eq!(read(&entries).texts(), entries);
+    }
+}
+
+#[test]
+fn a_log_that_goes_on_in_json_keeps_its_records() {
+    for record in [r#"{"time":"2026-03-20T15:04:~Z","status":200}"#, r#"{"level":"error","code":7}"#] {
+        let lines = numbered([[HEADERS[0]; 4], [record; 4]].concat().into_iter().map(str::to_owned));
+        let read = read(&lines);
+        // The first one cannot be told from a body.
+        assert_eq!(
+            (&read.texts()[4..], joined_line(&read)),
+            (&Vec::from_iter(lines[5..].iter().map(|line| &**line))[..], Some(5))
+        );
+    }
+}
+
+#[test]
+fn a_body_with_a_message_that_names_a_level_gets_a_note() {
+    let entries =
+        numbered([format!("{}\n{}", HEADERS[0], r#"{"status":"error","message":"m"}"#), HEADERS[0].to_owned()]);
+    let read = read(&entries);
+    assert_eq!((read.texts().len(), joined_line(&read)), (2, Some(2)));
 }
 
 #[test]

@@ -31,9 +31,10 @@ A fraction and an offset may follow --time-format. A line without a timestamp in
 joined to the previous line with --multiline. With --parse-time, a single stream is not sent if its first 100 lines \
 have no timestamp.
 
-JSON within text: A line of JSON stays with the record of text before it, unless it has both a time and a field \
-for a level. This holds if the file's first 1000 lines have no more lines of JSON than records of text with a \
-timestamp. It does not hold in a pipe, or in the files of CRI and Docker.
+JSON within text: A line of JSON stays with the record of text before it, unless it has a field for a level, \
+and a time or a message. After a first such line, a level or a time makes a record. This holds if the file's first \
+1000 lines have no more lines of JSON than records of text with a timestamp. It does not hold in a pipe, or in \
+the files of CRI and Docker.
 
 Incomplete dates: If the year is missing or the order of day and month is ambiguous, the first 8 MiB are examined. \
 The order must make all dates valid. If both do, an order is preferred if it puts no date in the future, yields the \

@@ -65,7 +65,7 @@ impl Remark {
 
     pub(super) fn unreadable(Unreadable { first, encoding, characters }: &Unreadable) -> Self {
         let detail = Some(format!("{first} is not {encoding}; {} in all", counted(*characters, "character")));
-        let advice = "see --encoding, or convert the lines to UTF-8";
+        let advice = "see --encoding, which also takes utf-8, or convert the lines to UTF-8";
         Self { is_warning: true, kind: "unreadable characters are replaced", detail, advice }
     }
 
