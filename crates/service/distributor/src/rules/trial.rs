@@ -116,7 +116,7 @@ impl Trial {
         let detected = entries.admit(stream, entry, &mut Vec::new()).ok().and_then(|checked| checked.level);
         let mut metadata = Vec::new();
         stream.name_metadata(entry, &mut metadata);
-        metadata.extend(rule_level.or(detected.as_deref()).map(|level| (DETECTED_LEVEL.into(), level)));
+        metadata.extend(rule_level.or(detected).map(|level| (DETECTED_LEVEL.into(), level)));
         Some(TrialRow {
             labels: labels.clone(),
             line: String::from_utf8_lossy(&entry.line).into_owned(),

@@ -93,17 +93,14 @@ impl LevelDetector<'_> {
     }
 
     /// Returns the level of pairs in which the most preferred name holds a number.
-    fn of_numbered_pairs<'k, 'p>(&self, labels: &Labels, metadata: impl Pairs<'k, 'p>) -> Option<Found<'static>> {
+    fn of_numbered_pairs<'k, 'p>(&self, labels: &Labels, mut metadata: impl Pairs<'k, 'p>) -> Option<Found<'static>> {
         let mut record = if self.origin == Origin::Documents { Numbered::of_document() } else { Numbered::default() };
-        for (name, value) in labels.iter().chain(metadata.map(|(name, value)| (name, value))) {
+        let mut word_of = |(name, value): (&str, &str)| {
             let holds_level = self.keys.rank(name).is_some();
-            if (holds_level || numbered::is_name_of_number(name.as_bytes()))
-                && let Some(level) = of_value(value.as_bytes())
-            {
-                return Some(Source::Pair.with(level));
-            }
             record.add(name.as_bytes(), value.as_bytes(), 1, holds_level);
-        }
-        Some(Source::Pair.with(record.found()?.level))
+            (holds_level || numbered::is_name_of_number(name.as_bytes())).then(|| of_value(value.as_bytes()))?
+        };
+        let word = labels.iter().find_map(&mut word_of).or_else(|| metadata.find_map(word_of));
+        Some(Source::Pair.with(word.or_else(|| Some(record.found()?.level))?))
     }
 }

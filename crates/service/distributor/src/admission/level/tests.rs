@@ -31,7 +31,7 @@ fn lines() {
         ("plain text", "unknown"),
     ];
     for (line, level) in cases {
-        assert_eq!(level_of(&detector, &line), *level, "{line}");
+        assert_eq!(level_of(&detector, line), *level, "{line}");
     }
 }
 
@@ -141,7 +141,7 @@ fn dialects() {
         ("[farmerror [0;xmerror", "unknown"),
     ];
     for (line, level) in cases {
-        assert_eq!(level_of(&detector, &line), *level, "{line}");
+        assert_eq!(level_of(&detector, line), *level, "{line}");
     }
 }
 
@@ -206,7 +206,7 @@ fn a_number_counts_only_on_a_scale_that_the_line_shows() {
         (r#"{"severity":7,"facility":3}"#, "debug"),
         ("PRIORITY=3 _PID=7", "error"),
     ] {
-        assert_eq!(level_of(&detector, &line), level, "{line}");
+        assert_eq!(level_of(&detector, line), level, "{line}");
     }
 }
 
@@ -328,7 +328,7 @@ fn check_wrapped(line: &str, level: &str) {
         &format!("stream=stdout log={}", quoted(line)),
         &format!("2026-03-01T12:00:00.123456789Z stderr F {line}"),
     ] {
-        assert_eq!(level_of(&detector, &line), level, "{line}");
+        assert_eq!(level_of(&detector, line), level, "{line}");
     }
 }
 
