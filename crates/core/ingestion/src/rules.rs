@@ -236,7 +236,7 @@ mod tests {
             ("name: r, action: set_level, mapping: {1: info}", "field must be set"),
             ("name: r, action: set_level, selector: '{}', level: info, mapping: {1: info}", "field must be set"),
             ("name: r, action: set_level, field: http.status", "field: write 'http.status' as queries show it"),
-            ("name: r, action: set_level, field: ''", "field: write '' as queries show it"),
+            ("name: r, action: set_level, field: ''", "field: a name is empty"),
             ("name: r, action: set_level, fields: [a]", "fields needs the action replace, and field needs"),
             ("name: r, action: set_level, field: a, mapping: {1: bad}", "mapping: the level 'bad' of '1' is not one"),
             (
