@@ -1,10 +1,19 @@
 //! Dependencies and kinds of work. Their discriminants are the positions of bits in a report, and never change.
 
-use std::ops::{BitAnd, BitOr};
+use std::{
+    cmp::Ordering,
+    ops::{BitAnd, BitOr},
+};
 
-/// Something that a process calls. The later one is listed, the worse is its failure.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// Something that a process relies on. The later one is listed, the worse is its failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dependency {
+    /// The brokers from which the process consumes. No work depends on them, because they divide the partitions themselves.
+    Kafka = 9,
+    /// Room on the disk of the WAL. No work depends on it, because queries need the ingester.
+    WalDisk = 10,
+    /// The agreement of the process's clock with those of its peers.
+    Clock = 11,
     /// The cluster's Alertmanagers and webhook. No work depends on them, because other rulers relay alerts.
     Receivers = 0,
     /// Creating objects.
@@ -26,8 +35,11 @@ pub enum Dependency {
 }
 
 impl Dependency {
-    /// All dependencies, in the order of their discriminants.
-    pub const ALL: [Self; 9] = [
+    /// All dependencies, from the mildest failure to the worst.
+    pub const ALL: [Self; 12] = [
+        Self::Kafka,
+        Self::WalDisk,
+        Self::Clock,
         Self::Receivers,
         Self::BucketWrites,
         Self::BucketReads,
@@ -42,6 +54,9 @@ impl Dependency {
     /// The name in metrics, logs and status pages.
     pub const fn name(self) -> &'static str {
         match self {
+            Self::Kafka => "kafka",
+            Self::WalDisk => "wal_disk",
+            Self::Clock => "clock",
             Self::Receivers => "alert_receivers",
             Self::BucketWrites => "bucket_writes",
             Self::BucketReads => "bucket_reads",
@@ -57,6 +72,9 @@ impl Dependency {
     /// The words with which `/ready` begins.
     pub(crate) const fn headline(self) -> &'static str {
         match self {
+            Self::Kafka => "Kafka cannot be consumed",
+            Self::WalDisk => "the WAL cannot be written",
+            Self::Clock => "wrong clock",
             Self::Receivers | Self::Relay => "alerts cannot be delivered",
             Self::BucketWrites | Self::BucketReads => "Object store not ready",
             Self::Frontends => "calls to the query frontends fail",
@@ -65,6 +83,18 @@ impl Dependency {
             Self::Ingesters => "calls to the ingesters fail",
             Self::Gossip => "cut off from gossip",
         }
+    }
+}
+
+impl Ord for Dependency {
+    fn cmp(&self, other: &Self) -> Ordering {
+        Dependencies::of([*self]).cmp(&Dependencies::of([*other]))
+    }
+}
+
+impl PartialOrd for Dependency {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 
@@ -110,7 +140,7 @@ impl Work {
 
 /// A set of dependencies. Of two sets, the one with the worst dependency that the other lacks is the greater. This order
 /// is total, so some process is always best off.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Dependencies(pub(crate) u16);
 
 impl Dependencies {
@@ -124,6 +154,21 @@ impl Dependencies {
 
     pub(crate) const fn is_empty(self) -> bool {
         self.0 == 0
+    }
+}
+
+impl Ord for Dependencies {
+    /// Version 1.4 ignores the bits above that of gossip. They rank lowest, so that they only break its ties. Otherwise
+    /// a process of each version could take the other to be better off, and both would give up their work.
+    fn cmp(&self, other: &Self) -> Ordering {
+        let rank = |set: &Self| set.0.rotate_right(Dependency::Gossip as u32 + 1);
+        rank(self).cmp(&rank(other))
+    }
+}
+
+impl PartialOrd for Dependencies {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 
