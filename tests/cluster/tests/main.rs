@@ -10,6 +10,7 @@ mod closed;
 mod copying;
 mod demoted_labels;
 mod dependencies;
+mod drill;
 mod erasure;
 mod folds;
 mod formats;

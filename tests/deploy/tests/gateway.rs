@@ -79,11 +79,10 @@ impl Gateway {
         let mut config = map.context("no gateway")?.text("/data/nginx.conf").to_owned();
         for (number, (service, address)) in services.iter().enumerate() {
             let more = services[number + 1..].iter().any(|(other, _)| other == service);
-            config = config.replacen(
-                &format!(" {service}.logs.svc:3100"),
-                &format!(" {address}"),
-                if more { 1 } else { usize::MAX },
-            );
+            for name in [service.clone(), format!("{service}-status")] {
+                let count = if more { 1 } else { usize::MAX };
+                config = config.replacen(&format!(" {name}.logs.svc:3100"), &format!(" {address}"), count);
+            }
         }
         for (from, to) in [
             (format!("listen {port}"), format!("listen {address}:{port}")),

@@ -15,6 +15,7 @@ const GENERATED: [(&str, &[&str]); 2] = [
             "distributor.proto",
             "ingester.proto",
             "gateway.proto",
+            "process.proto",
             "query.proto",
             "survey.proto",
         ],

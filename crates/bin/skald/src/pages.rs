@@ -1,6 +1,7 @@
 //! Web pages: the web UI on query frontends, and status pages on every process. A status page shows the view of
-//! the process that serves it.
+//! the process that serves it, which for `/status` includes what the other processes answer.
 
+mod cluster;
 mod example;
 mod figures;
 mod gossip;
@@ -26,6 +27,7 @@ use skald_ring::{
 };
 use skald_ring_store::RingStores;
 use skald_server::{ApiError, Audit, root_of, status_page};
+use skald_wire::api::process_server;
 
 use crate::process::Process;
 
@@ -56,9 +58,14 @@ pub(crate) fn add(process: &mut Process) {
     process.route(members(process.shared.gossip.clone(), Arc::clone(&process.shared.ring_stores)));
     process.mount.links.push(("/ring", "the ring of ingesters"));
     process.mount.links.push(("/memberlist", "members of the cluster"));
-    let (metrics, shared, rows) = (process.metrics.clone(), Arc::clone(&process.shared), process.status_rows.clone());
-    process.mount.overview =
-        Some(Arc::new(move || Box::pin(overview::render(metrics.clone(), Arc::clone(&shared), rows.clone()))));
+    let observer = Arc::new(cluster::Observer {
+        shared: Arc::clone(&process.shared),
+        lifecycle: process.lifecycle.clone(),
+        metrics: process.metrics.clone(),
+        avoided_queriers: process.avoided_queriers.clone(),
+    });
+    process.mount.grpc.add_service(process_server(observer.clone()));
+    process.mount.overview = Some(Arc::new(overview::Overview { observer, of_roles: process.status_rows.clone() }));
     process.route(tenants::router(process.metrics.clone(), process.shared.clone()));
     process.mount.links.push(("/tenants", "tenants, and what each sends, stores and asks"));
     let gossip = process.shared.gossip.clone();

@@ -9,7 +9,7 @@ use skald_ring::{INDEX_GATEWAY_RING, Instance, RingConfig};
 use skald_server::{GrpcPool, MetricRegistry, Metrics, ProcessIdentity, propagate_request};
 use skald_wire::api::{
     ClientFactory, CompactorApi, CompactorGrpc, DistributorApi, DistributorGrpc, GatewayApi, GatewayGrpc, IngesterApi,
-    IngesterGrpc, PeerChannel, SchedulerApi, SchedulerGrpc, Traffic, UsageApi, UsageGrpc,
+    IngesterGrpc, PeerChannel, ProcessApi, ProcessGrpc, SchedulerApi, SchedulerGrpc, Traffic, UsageApi, UsageGrpc,
 };
 use tonic::transport::Endpoint;
 
@@ -85,6 +85,11 @@ impl Peers {
     /// Client of another distributor.
     pub(crate) fn distributor(&self, member: &Instance) -> Arc<dyn DistributorApi> {
         Arc::new(DistributorGrpc::with_outgoing(self.channel(member), propagate_request))
+    }
+
+    /// Client of another process, whatever its roles.
+    pub(crate) fn process(&self, member: &Instance) -> impl ProcessApi + use<> {
+        ProcessGrpc::with_outgoing(self.channel(member), propagate_request)
     }
 
     /// Client for the usage statistics of one index gateway.

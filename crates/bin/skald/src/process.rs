@@ -20,6 +20,9 @@ type AsyncStep = Box<dyn FnOnce() -> Pin<Box<dyn Future<Output = ()> + Send>> + 
 /// A heading, and the function that gives its current text.
 pub(crate) type StatusRow = (&'static str, Arc<dyn Fn() -> String + Send + Sync>);
 
+/// Lists the queriers that the scheduler avoids, each with `true` if it has failed and is not merely slow.
+pub(crate) type AvoidedQueriers = Arc<dyn Fn() -> Vec<(String, bool)> + Send + Sync>;
+
 /// A process under construction: the shared resources, and the routes added by roles.
 pub struct Process {
     /// Resources shared by the roles.
@@ -41,6 +44,8 @@ pub struct Process {
     pub(crate) trusted_time: Arc<OnceLock<Arc<dyn Fn() -> Option<Timestamp> + Send + Sync>>>,
     /// The rows that roles add to `/status`.
     pub(crate) status_rows: Vec<StatusRow>,
+    /// Set by the query scheduler.
+    pub(crate) avoided_queriers: Option<AvoidedQueriers>,
     roles: Vec<Role>,
 }
 
@@ -57,6 +62,7 @@ impl Process {
             before_closing: Vec::new(),
             trusted_time: Arc::default(),
             status_rows: Vec::new(),
+            avoided_queriers: None,
             roles,
         }
     }

@@ -143,6 +143,12 @@ pub(crate) enum Command {
     Compare(CompareArgs),
     /// Copy lines to another tenant, or to any server with Loki's push API
     Copy(CopyArgs),
+    /// Say what is wrong with the cluster, and list its processes
+    ///
+    /// The exit status is 3 if something fails, and 1 if the server gives no verdict. It is 0 also while processes start or
+    /// stop. With -o jsonl, the first line has the verdict and its state: ok, changing or failing. The command needs the right
+    /// operate.
+    Status,
     /// Show the members of a ring
     Ring(RingArgs),
     /// Preview the effect of retention, or apply a pending change now

@@ -27,6 +27,7 @@ mod search;
 mod segment;
 mod series;
 mod stats;
+mod status;
 mod tail;
 mod try_rules;
 mod usage;
@@ -100,6 +101,7 @@ async fn dispatch(cli: Cli, session: Session) -> anyhow::Result<()> {
         Command::Push(args) => push::run(&session, cli.global.server.org_id().as_deref(), &args).await,
         Command::Example { folder } => example::run(&folder),
         Command::TryRules(args) => try_rules::run(&session, cli.global.server.org_id().as_deref(), &args),
+        Command::Status => status::run(&session).await,
         Command::Ring(args) => ring::run(&session, &args).await,
         Command::Retention(RetentionCommand::Preview(args)) => retention::preview(&session, &args).await,
         Command::Retention(RetentionCommand::Apply(args)) => retention::apply(&session, &args).await,

@@ -16,6 +16,18 @@ impl fmt::Display for Usage {
 
 impl Error for Usage {}
 
+/// The verdict of `status` is a fault (exit status 3). The command has printed the verdict.
+#[derive(Debug)]
+pub(crate) struct ClusterFails;
+
+impl fmt::Display for ClusterFails {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the cluster has a fault")
+    }
+}
+
+impl Error for ClusterFails {}
+
 /// The reader of stdout has closed the pipe, as `head` does. The process then exits successfully and silently.
 ///
 /// This needs its own type because a lost connection to the server is a broken pipe, too.
@@ -42,6 +54,9 @@ pub(crate) fn mark_closed_output(error: io::Error) -> io::Error {
 pub(crate) fn report(failure: &anyhow::Error) -> ExitCode {
     if is_output_closed(failure) {
         return ExitCode::SUCCESS;
+    }
+    if failure.is::<ClusterFails>() {
+        return ExitCode::from(3);
     }
     notes::print(&format!("error: {}", text(failure)));
     if failure.chain().any(|cause| cause.is::<Usage>()) {

@@ -16,7 +16,7 @@
 //!
 //! Results go to stdout and all other messages to stderr, so that pipes carry only data.
 //!
-//! Exit status: 0 for success, 1 for an error, 2 for wrong usage. A reader that closes the pipe early is not an error.
+//! Exit status: 0 for success, 1 for an error, 2 for wrong usage, 3 for a fault that `status` shows. A reader that closes the pipe early is not an error.
 //! Under the name `logcli`, every failure is 1.
 //!
 //! Not here: the cluster's internals, except ingestion rules and the formats that the tool reads and writes.

@@ -6,11 +6,13 @@
 //! - [`Report`]: what a process tells its peers.
 //! - [`ProcessHealth`]: the state machine. It gives work up only to a peer that is better off, or when it is cut off.
 //! - [`Replicas`]: whether enough ingesters are heard, and whether enough answer.
+//! - [`Observations`]: the verdict on the whole cluster.
 //! - [`Timing`]: all delays, as parts of the heartbeat timeout.
 //!
 //! Times are arguments, counted from any fixed moment. `skald-monitor` adds the clock, the probes and gossip.
 
 mod check;
+mod cluster;
 mod dependency;
 mod process;
 mod replicas;
@@ -20,9 +22,10 @@ mod status;
 mod tests;
 mod timing;
 
+pub use cluster::{ClusterState, ClusterStatus, Description, Member, Observations, ProcessStatus, Roles};
 pub use dependency::{Dependency, Work};
 pub use process::ProcessHealth;
 pub use replicas::Replicas;
-pub use report::Report;
+pub use report::{ProcessIdentity, Report};
 pub use status::Status;
 pub use timing::Timing;

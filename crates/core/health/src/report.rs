@@ -2,9 +2,10 @@
 //!
 //! The report takes the place of the record's token, because older versions drop unknown fields when they pass a record on.
 
-use skald_ring::{HEALTH_RING, Incarnation, Instance, PROTOCOL, Rings, State};
+use skald_ring::{HEALTH_RING, Incarnation, Instance, PROTOCOL, Process, Rings, State};
 
 use crate::{
+    Roles,
     dependency::{Dependencies, Dependency, WORK_BITS},
     timing::Timing,
 };
@@ -26,6 +27,21 @@ pub struct Report {
     pub(crate) suspected: Dependencies,
 }
 
+/// What a report says about its process, so that people can tell which one it is, and peers can ask it for causes.
+#[derive(Clone, Debug, Default)]
+pub struct ProcessIdentity {
+    /// Its id in the rings of its roles.
+    pub name: String,
+    /// Its roles.
+    pub roles: Roles,
+    /// Its gRPC address.
+    pub addr: String,
+    /// Empty if none is configured.
+    pub zone: String,
+    /// Its release.
+    pub version: String,
+}
+
 impl Report {
     /// Whether the process suspects `dependency`. Its peers then probe too, so that none looks healthier only because
     /// it is idle.
@@ -34,13 +50,21 @@ impl Report {
     }
 
     /// The record of the process `own`. Its id is the incarnation, because processes of different roles may share a name.
-    pub fn to_record(self, own: Incarnation) -> Instance {
+    pub fn to_record(self, own: Incarnation, identity: &ProcessIdentity) -> Instance {
         let token = u32::from(self.works)
             | if self.is_ready { READY_BIT } else { 0 }
             | u32::from(self.failing.0) << FAILING_SHIFT
             | u32::from(self.suspected.0) << SUSPECTED_SHIFT;
-        let record = Instance::new(HEALTH_RING, &own.to_string(), "");
-        Instance { token, incarnation: Some(own), state: State::Active, protocol: PROTOCOL, ..record }
+        Instance {
+            token,
+            incarnation: Some(own),
+            state: State::Active,
+            protocol: PROTOCOL,
+            zone: identity.zone.clone(),
+            version: identity.version.clone(),
+            process: Some(Process { name: identity.name.clone(), roles: identity.roles.0 }),
+            ..Instance::new(HEALTH_RING, &own.to_string(), &identity.addr)
+        }
     }
 
     /// The current reports of the processes other than `own`.
@@ -51,7 +75,7 @@ impl Report {
         running.filter(|peer| peer.incarnation != Some(own)).map(|peer| Self::from_token(peer.token)).collect()
     }
 
-    fn from_token(token: u32) -> Self {
+    pub(crate) fn from_token(token: u32) -> Self {
         let dependencies = |shift: u32| Dependencies(((token >> shift) & DEPENDENCIES_MASK) as u16);
         Self {
             works: (token & WORKS_MASK) as u8,

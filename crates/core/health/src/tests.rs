@@ -227,14 +227,16 @@ fn reports_pass_through_the_ring_and_expire() {
     cluster.run(1, [&[Ingesters]; 3]);
     let report = cluster.processes[0].report(true);
     let [author, reader] = [1, 2].map(|random| Incarnation { started_ms: 1, random });
-    assert_eq!(report.to_record(author).token, 0x0841_04ca, "other versions read these bits");
+    assert_eq!(report.to_record(author, &Default::default()).token, 0x0841_04ca, "other versions read these bits");
     for (state, own, age_ms, expect) in [
         (State::Active, reader, 30_000, vec![report]),
         (State::Active, reader, 30_001, vec![]),
         (State::Active, author, 0, vec![]),
         (State::Left, reader, 0, vec![]),
     ] {
-        let sent = Rings::new().update(HEALTH_RING, Instance { state, ..report.to_record(author) }, 1).unwrap();
+        let sent = Rings::new()
+            .update(HEALTH_RING, Instance { state, ..report.to_record(author, &Default::default()) }, 1)
+            .unwrap();
         let mut rings = Rings::new();
         rings.merge(&decode(&sent.encode()).unwrap(), 1);
         assert_eq!(Report::of_peers(&rings, own, 1 + age_ms, &timing()), expect);

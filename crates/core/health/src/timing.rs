@@ -32,6 +32,10 @@ pub struct Timing {
     pub silence_max: Duration,
     /// Silence of all other processes after which a process is cut off, and age at which a report is ignored: 30 s.
     pub isolation: Duration,
+    /// Time that a process may be away for a restart, and then unready, before `/status` calls that a fault: 1 min.
+    pub restart: Duration,
+    /// The same for an ingester that replays its WAL: 5 min.
+    pub replay: Duration,
 }
 
 impl Timing {
@@ -50,6 +54,8 @@ impl Timing {
             silence: timeout / 3,
             silence_max: timeout * 5 / 6,
             isolation: timeout / 2,
+            restart: timeout,
+            replay: timeout * 5,
         }
     }
 

@@ -131,6 +131,17 @@ pub struct Instance {
     pub holds_nothing: bool,
     /// A hash of the tenants' shard sizes under which it got all its unflushed rows; 0 when unknown.
     pub shard_sizes: u32,
+    /// Only in a health report, whose id is no name. Version 1.4 drops it when it passes the record on.
+    pub process: Option<Process>,
+}
+
+/// The process behind a health report.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Process {
+    /// Its id in the rings of its roles.
+    pub name: String,
+    /// A bit for each of its roles.
+    pub roles: u32,
 }
 
 /// A period in which a member accepted rows that were only in its log. Both ends are in ms since the epoch by its
@@ -209,6 +220,7 @@ impl Instance {
             protocol: 0,
             holds_nothing: false,
             shard_sizes: 0,
+            process: None,
         }
     }
 
@@ -222,7 +234,10 @@ impl Instance {
                 return Err(InstanceError::Empty { field });
             }
         }
+        // The name takes the room of the logs, which a health report never has.
+        let name_bytes_max = if self.writer.is_some() || self.earlier.is_some() { 0 } else { ID_BYTES_MAX };
         for (field, text, max) in [
+            ("name", self.process.as_ref().map_or("", |process| &process.name), name_bytes_max),
             ("ring", ring, RING_BYTES_MAX),
             ("id", &self.id, ID_BYTES_MAX),
             ("addr", &self.addr, ADDR_BYTES_MAX),

@@ -50,7 +50,7 @@ pub use floor::{FLOOR_SLOTS, Floors, SPREAD_TIME, floor_name, floor_slot};
 pub use forget::{AutoForget, FORGET_AFTER_TIMEOUTS, auto_forget};
 pub use health::{Health, HealthCheck};
 pub use identity::{ADDRESSED_PREFIX, CLUSTER_HEADER, Callee, ClusterTag, INCARNATION_HEADER, Incarnation, Sender};
-pub use instance::{Instance, InstanceError, LostLog, RECORD_BYTES_MAX, Rival, State, token_for};
+pub use instance::{Instance, InstanceError, LostLog, Process, RECORD_BYTES_MAX, Rival, State, token_for};
 pub use item::Item;
 pub use missing_logs::MissingLog;
 pub use placement::{stream_token, tenant_key};

@@ -1,6 +1,6 @@
 //! Encoding of one instance record. [`crate::codec`] describes the layout.
 
-use crate::{Health, Incarnation, Instance, LostLog, State};
+use crate::{Health, Incarnation, Instance, LostLog, Process, State};
 use skald_model::{
     LogPosition, Writer,
     varint::{Reader, put_bytes, put_u64},
@@ -21,6 +21,7 @@ const FLAG_LOGIN: u8 = 128;
 /// In the second byte of flags.
 const FLAG_HOLDS_NOTHING: u8 = 1;
 const FLAG_SHARD_SIZES: u8 = 2;
+const FLAG_PROCESS: u8 = 4;
 
 /// Encodes one record, without a length prefix.
 pub(crate) fn encode_record(ring: &str, instance: &Instance) -> Vec<u8> {
@@ -66,13 +67,18 @@ pub(crate) fn encode_record(ring: &str, instance: &Instance) -> Vec<u8> {
     }
     out.extend(instance.login.iter().flatten());
     put_u64(&mut out, instance.wal_position);
-    let more_flags =
-        flag(instance.holds_nothing, FLAG_HOLDS_NOTHING) | flag(instance.shard_sizes != 0, FLAG_SHARD_SIZES);
+    let more_flags = flag(instance.holds_nothing, FLAG_HOLDS_NOTHING)
+        | flag(instance.shard_sizes != 0, FLAG_SHARD_SIZES)
+        | flag(instance.process.is_some(), FLAG_PROCESS);
     if more_flags != 0 {
         out.push(more_flags);
     }
     if instance.shard_sizes != 0 {
         put_u64(&mut out, u64::from(instance.shard_sizes));
+    }
+    if let Some(Process { name, roles }) = &instance.process {
+        put_bytes(&mut out, name.as_bytes());
+        put_u64(&mut out, u64::from(*roles));
     }
     out
 }
@@ -106,6 +112,10 @@ pub(crate) fn decode_record(bytes: &[u8]) -> Option<(&str, Instance)> {
     let wal_position = if reader.remaining() > 0 { reader.u64()? } else { 0 };
     let more_flags = reader.u8().unwrap_or(0);
     let shard_sizes = if more_flags & FLAG_SHARD_SIZES != 0 { reader.u32()? } else { 0 };
+    let process = match more_flags & FLAG_PROCESS {
+        0 => None,
+        _ => Some(Process { name: reader.str()?.to_owned(), roles: reader.u32()? }),
+    };
     let instance = Instance {
         id,
         incarnation,
@@ -132,6 +142,7 @@ pub(crate) fn decode_record(bytes: &[u8]) -> Option<(&str, Instance)> {
         protocol,
         holds_nothing: more_flags & FLAG_HOLDS_NOTHING != 0,
         shard_sizes,
+        process,
     };
     (stamp <= STAMP_MAX && instance.validate(ring).is_ok()).then_some((ring, instance))
 }

@@ -30,6 +30,7 @@ impl Instance {
             wal_position: 0,
             holds_nothing: false,
             shard_sizes: 0,
+            process: None,
             ..self.clone()
         }
     }

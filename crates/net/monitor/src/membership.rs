@@ -8,7 +8,7 @@ use std::{
 
 use futures::{StreamExt, stream::FuturesUnordered};
 use skald_gossip::Gossip;
-use skald_health::{Dependency, Replicas, Report};
+use skald_health::{Dependency, ProcessIdentity, Replicas, Report};
 use skald_outliers::probe::{PROBE_BYTES, is_fault};
 use skald_ring::{
     AutoForget, FORGET_AFTER_TIMEOUTS, HEALTH_RING, Incarnation, Instance, RingConfig, State, auto_forget,
@@ -37,6 +37,8 @@ pub struct Membership {
     pub ring: RingConfig,
     /// This run of the process.
     pub incarnation: Incarnation,
+    /// What its reports say about it.
+    pub identity: ProcessIdentity,
     /// Clients for probes, which raise no suspicions.
     pub ingesters: ClientFactory<dyn IngesterApi>,
     /// Whether all checks of `/ready` pass.
@@ -51,7 +53,10 @@ impl Membership {
 
     /// Withdraws the report of a process that stops.
     pub fn leave(&self) {
-        self.publish(Instance { state: State::Left, ..self.monitor.report(false).to_record(self.incarnation) });
+        self.publish(Instance {
+            state: State::Left,
+            ..self.monitor.report(false).to_record(self.incarnation, &self.identity)
+        });
     }
 
     async fn exchange_reports(&self) {
@@ -63,7 +68,7 @@ impl Membership {
             let report = self.monitor.report((self.is_ready)());
             if published.is_none_or(|(last, at)| last != report || at.elapsed() >= timing.period) {
                 published = Some((report, Instant::now()));
-                self.publish(report.to_record(self.incarnation));
+                self.publish(report.to_record(self.incarnation, &self.identity));
                 self.forget_crashed();
             }
             sleep(timing.tick).await;

@@ -190,7 +190,8 @@ impl Monitor {
         }
     }
 
-    pub(crate) fn report(&self, is_ready: bool) -> Report {
+    /// See [`ProcessHealth::report`].
+    pub fn report(&self, is_ready: bool) -> Report {
         self.0.state.lock().report(is_ready)
     }
 }

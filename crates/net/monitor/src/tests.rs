@@ -99,8 +99,16 @@ impl Distributor {
         let incarnation = Incarnation { started_ms: 1, random };
         let is_ready = Arc::new(move || checked.ready().is_ok());
         tokio::spawn(
-            Membership { monitor: monitor.clone(), gossip: gossip.clone(), ring, incarnation, ingesters, is_ready }
-                .run(),
+            Membership {
+                identity: Default::default(),
+                monitor: monitor.clone(),
+                gossip: gossip.clone(),
+                ring,
+                incarnation,
+                ingesters,
+                is_ready,
+            }
+            .run(),
         );
         Self { monitor, link, clients }
     }
@@ -204,6 +212,7 @@ async fn too_few_zones_are_reported_once_that_has_lasted() {
     let ring = RingConfig { zone_awareness: true, ..RingConfig::default() };
     let monitor = Monitor::new(ring.heartbeat_timeout);
     let membership = Membership {
+        identity: Default::default(),
         monitor: monitor.clone(),
         gossip: gossip.clone(),
         ring,

@@ -80,6 +80,13 @@ impl Outliers {
         self.status(name) == Status::Failing
     }
 
+    /// Returns the names of the ejected peers, each with `true` if it has failed and is not merely slow.
+    pub fn ejected(&self) -> Vec<(String, bool)> {
+        let records = self.records.lock();
+        let ejected = records.iter().filter(|(_, record)| record.status() != Status::Working);
+        ejected.map(|(name, record)| (name.clone(), record.status() == Status::Failing)).collect()
+    }
+
     /// Notes that a peer has completed a call after working on it for `duration`. A quick one proves nothing, because small
     /// calls pass a link that drops large packets.
     pub fn note_work(&self, duration: Duration) {

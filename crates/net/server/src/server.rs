@@ -31,7 +31,7 @@ pub struct Mount {
     /// Paths and descriptions of pages to link from `/status`.
     pub links: Vec<(&'static str, &'static str)>,
     /// The figures on `/status`.
-    pub overview: Option<crate::Overview>,
+    pub overview: Option<Arc<dyn crate::Overview>>,
     /// For `whoami`.
     pub ingester_ids: Option<crate::IngesterIds>,
     /// Handler of `/`. Without one, `/` shows the same page as `/status`.

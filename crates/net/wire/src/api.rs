@@ -10,6 +10,7 @@ mod distributor;
 mod gateway;
 mod ingester;
 mod lookahead;
+mod process;
 mod scheduler;
 mod usage;
 
@@ -24,6 +25,7 @@ pub use compactor::{CompactorApi, CompactorGrpc, compactor_server};
 pub use distributor::{DistributorApi, DistributorGrpc, distributor_server};
 pub use gateway::{GatewayApi, GatewayGrpc, gateway_server};
 pub use ingester::{IngesterApi, IngesterGrpc, TENANT_LIST_LEASE, ingester_server};
+pub use process::{ProcessApi, ProcessGrpc, process_server};
 pub use scheduler::{SchedulerApi, SchedulerGrpc, scheduler_server};
 pub use usage::{UsageApi, UsageGateways, UsageGrpc, read_refusals, usage_server};
 

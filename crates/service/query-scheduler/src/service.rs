@@ -57,6 +57,11 @@ impl QueryScheduler {
         Arc::new(Self { state, task_ended: Arc::new(Notify::new()), stopped: CancellationToken::new() })
     }
 
+    /// See [`Outliers::ejected`].
+    pub fn avoided_queriers(&self) -> Vec<(String, bool)> {
+        self.state.lock().ejected()
+    }
+
     /// Rejects new tasks, waits up to `timeout` for the accepted ones, then ends all streams.
     pub async fn shutdown(&self, timeout: Duration) {
         self.state.lock().close();

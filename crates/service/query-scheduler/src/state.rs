@@ -115,6 +115,10 @@ impl State {
         }
     }
 
+    pub(crate) fn ejected(&self) -> Vec<(String, bool)> {
+        self.outliers.ejected()
+    }
+
     /// Queues a task and returns its number.
     pub(crate) fn add(
         &mut self,

@@ -60,6 +60,13 @@ http {
     {{- include "skald.nginxKeepalive" $root | nindent 4 }}
   }
   {{- end }}
+  {{- if has "/status" $c.pages }}
+  upstream {{ $c.name }}-status {
+    {{- range until 3 }}
+    server {{ $c.name }}-status.{{ $root.Release.Namespace }}.svc:3100 max_fails=0;
+    {{- end }}
+  }
+  {{- end }}
   {{- end }}
   server {
     {{- if not $closed.strict }}
@@ -120,7 +127,11 @@ http {
       {{- if not (and $forOperators (hasSuffix "/ring" .)) }}
       limit_except GET { deny all; }
       {{- end }}
-      proxy_pass {{ $closed.scheme }}://{{ $c.name }};
+      {{- if eq . "/status" }}
+      # A pod that is still starting has no verdict, and answers a program with 503.
+      proxy_next_upstream error timeout http_503;
+      {{- end }}
+      proxy_pass {{ $closed.scheme }}://{{ $c.name }}{{ if eq . "/status" }}-status{{ end }};
     }
     {{- end }}
     {{- end }}

@@ -1,4 +1,4 @@
-{{- /* Two Services per component, one of them headless, and one each for syslog and gossip. */}}
+{{- /* Two Services per component, one of them headless, and one each for /status, syslog and gossip. */}}
 {{- $root := . }}
 {{- $closed := include "skald.closed" . | fromYaml }}
 {{- range $key, $c := include "skald.components" . | fromYaml }}
@@ -43,6 +43,24 @@ spec:
     {{- range $name, $listener := $listeners }}
     - {name: {{ $name }}, port: {{ $listener.port }}, targetPort: {{ $name }}, protocol: {{ $listener.protocol }}}
     {{- end }}
+{{- end }}
+{{- if has "/status" $c.pages }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $c.name }}-status
+  labels:
+    {{- include "skald.labels" (dict "root" $root "component" $c.role) | nindent 4 }}
+    prometheus.io/service-monitor: "false"
+spec:
+  type: ClusterIP
+  # /status must open when no pod is ready. The gateway cannot use the headless Service, whose addresses change.
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "skald.selector" (dict "root" $root "component" $c.role) | nindent 4 }}
+  ports:
+    - {name: http-status, port: 3100, targetPort: http-metrics{{ if eq $closed.scheme "https" }}, appProtocol: https{{ end }}}
 {{- end }}
 {{- if and $listeners (eq $c.name (include "skald.serviceFor" (dict "root" $root "role" "distributor"))) }}
 {{- $syslog := $root.Values.syslog | default dict }}

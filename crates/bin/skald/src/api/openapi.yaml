@@ -1097,8 +1097,12 @@ paths:
     x-needs: operate
     get:
       tags: [Process status]
-      summary: List the status pages of this process
-      responses: {"200": {description: "An HTML page.", content: {text/html: {}}}}
+      summary: Say what is wrong with the cluster
+      description: >-
+        The page begins with a verdict and a table of all processes, and goes on with the figures and the pages of this
+        process. With `Accept: application/json`, the response has only `state` (`ok`, `changing` or `failing`), `verdict`,
+        `runbook`, `missing_roles` and `processes`. The status is 200 whatever the verdict.
+      responses: {"200": {$ref: "#/components/responses/page"}}
       x-examples: [{params: {}, status: 200}]
   /ready:
     x-needs: none

@@ -22,6 +22,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let scheduler = process.metrics.register(|registry| {
         QueryScheduler::start(QuerySchedulerParts { max_outstanding_requests_per_tenant: QUEUED_TASKS_MAX, registry })
     });
+    let asked = Arc::clone(&scheduler);
+    process.avoided_queriers = Some(Arc::new(move || asked.avoided_queriers()));
     let api: Arc<dyn SchedulerApi> = scheduler.clone();
     process.mount.grpc.add_service(scheduler_server(Arc::clone(&api)));
     // Cannot fail: only this role sets it, and each role is added once.

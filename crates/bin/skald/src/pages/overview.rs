@@ -1,28 +1,58 @@
-//! The top of `/status`: health, disk, retention, the oldest line, refused pushes, and the rows of roles.
+//! The content of `/status`: the cluster's verdict, and then the disk, retention, the oldest line, refused pushes, and the rows of roles.
 
-use std::{path::Path, sync::Arc};
+use std::{path::Path, sync::Arc, time::Duration};
 
+use async_trait::async_trait;
 use skald_config::{Backend, Config, LimitsTable, Role};
+use skald_health::ClusterState;
 use skald_server::{Markup, Metrics};
 use skald_wire::pb::TenantStored;
+use tokio::time::timeout;
 
 use super::{
+    cluster::{self, Observer},
     figures::{size, sums_by},
     pending_retention, refusals,
 };
 use crate::{installation::SLOW_BUILD, process::StatusRow, shared::Shared};
 
-pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>, of_roles: Vec<StatusRow>) -> Markup {
+/// While something fails, the verdict waits only this long for the figures, which may come from a bucket that hangs.
+const FIGURES_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(super) struct Overview {
+    pub(super) observer: Arc<Observer>,
+    pub(super) of_roles: Vec<StatusRow>,
+}
+
+#[async_trait]
+impl skald_server::Overview for Overview {
+    async fn json(&self) -> serde_json::Value {
+        serde_json::json!(self.observer.status().await)
+    }
+
+    async fn html(&self, of_process: Markup) -> Markup {
+        let Observer { shared, metrics, .. } = &*self.observer;
+        let status = self.observer.status().await;
+        let patience = if status.state == ClusterState::Failing { FIGURES_TIMEOUT } else { Duration::MAX };
+        let figures = figures(metrics.clone(), Arc::clone(shared), self.of_roles.clone(), patience).await;
+        Markup::from_iter([cluster::render(&status), of_process, figures])
+    }
+}
+
+async fn figures(metrics: Metrics, shared: Arc<Shared>, of_roles: Vec<StatusRow>, patience: Duration) -> Markup {
+    const LATE: &str = "no answer within a second.";
     let need = Default::default();
     let (stored, refusals, pending) = tokio::join!(
-        crate::all_tenants::stored(&shared, &need),
-        refusals::render(Arc::clone(&shared)),
-        pending_retention::describe(&shared)
+        timeout(patience, crate::all_tenants::stored(&shared, &need)),
+        timeout(patience, refusals::render(Arc::clone(&shared))),
+        timeout(patience, pending_retention::describe(&shared))
     );
+    let stored = stored.unwrap_or_else(|_| Err(LATE.to_owned()));
+    let refusals = refusals.unwrap_or_else(|_| refusals::unknown(LATE));
+    let pending = pending.unwrap_or_else(|_| Some(format!("Unknown: {LATE}")));
     let rows = skald_runtime::blocking(move || {
         let (config, metrics) = (&shared.config, metrics.encode());
-        let mut rows = vec![("Health", health(&shared))];
-        rows.extend(rejected(&metrics).map(|files| ("Rejected files", files)));
+        let mut rows = Vec::new();
         rows.extend(shared.monitor.zone_problem().map(|problem| ("Zones", problem)));
         rows.extend(of_roles.iter().map(|(heading, text)| (*heading, text())));
         rows.push(("Disk", disk(&config.common.path_prefix)));
@@ -40,28 +70,6 @@ pub(super) async fn render(metrics: Metrics, shared: Arc<Shared>, of_roles: Vec<
     let rows = rows.await.unwrap_or_default().into_iter();
     let rows = rows.map(|(name, text)| Markup::row(None, [Markup::text(name), Markup::text(text)]));
     Markup::from_iter([Markup::table(&[], rows), refusals])
-}
-
-fn health(shared: &Shared) -> String {
-    let dependencies = shared.monitor.dependencies().into_iter().rev();
-    let failures: Vec<_> = dependencies.filter_map(|(it, cause)| Some(format!("{} ({})", it.name(), cause?))).collect();
-    if failures.is_empty() { "No dependency fails.".to_owned() } else { format!("Failing: {}.", failures.join("; ")) }
-}
-
-/// Names the files whose last change could not be loaded.
-fn rejected(metrics: &str) -> Option<String> {
-    let failed = |metric, label| {
-        let values = sums_by(metrics, metric, label).into_iter();
-        values.filter(|(_, is_loaded)| *is_loaded == 0.0).map(|(name, _)| name.to_owned())
-    };
-    let mut files = Vec::from_iter(failed("skald_auth_last_reload_successful", "setting"));
-    files.extend(failed("skald_tls_last_reload_successful", "setting"));
-    files.extend(failed("loki_ruler_config_last_reload_successful", "user").map(|it| format!("the rules of {it}")));
-    if metrics.lines().any(|line| line == "loki_runtime_config_last_reload_successful 0") {
-        files.push("runtime_config.file".to_owned());
-    }
-    let advice = "The last valid version stays in effect. The log of this process has the reason.";
-    (!files.is_empty()).then(|| format!("{}. {advice}", files.join(", ")))
 }
 
 fn disk(path: &Path) -> String {
@@ -121,17 +129,6 @@ fn refused(config: &Config, metrics: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn rejected_files_are_named() {
-        let metrics = "skald_auth_last_reload_successful{setting=\"auth.users_file\"} N\n\
-                       skald_tls_last_reload_successful{setting=\"cluster_tls\"} N\n\
-                       loki_ruler_config_last_reload_successful{user=\"shop\"} N\n\
-                       loki_runtime_config_last_reload_successful N\n";
-        assert_eq!(rejected(&metrics.replace('N', "1")), None);
-        let text = rejected(&metrics.replace('N', "0")).unwrap();
-        assert!(text.starts_with("auth.users_file, cluster_tls, the rules of shop, runtime_config.file. "), "{text}");
-    }
 
     #[test]
     fn retention_follows_the_defaults_of_the_overrides_file() {

@@ -16,8 +16,11 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of tenants that are named for each reason.
 const TENANTS_MAX: usize = 5;
 
+pub(super) fn unknown(cause: &str) -> Markup {
+    Markup::paragraph(&format!("The refusals of the cluster are unknown: {cause}"))
+}
+
 pub(super) async fn render(shared: Arc<Shared>) -> Markup {
-    let unknown = |cause: &str| Markup::paragraph(&format!("The refusals of the cluster are unknown: {cause}"));
     let tables = match timeout(TIMEOUT, read_refusals(&usage::gateways(shared), Vec::new())).await {
         Ok(Ok(tables)) => tables,
         Ok(Err(error)) => return unknown(&format!("no index gateway of this version reports them. {error}")),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use skald_health::{ProcessIdentity, Roles};
 use skald_monitor::{Dependency, Membership, Monitor, Work, watched_ingesters};
 use skald_outliers::Outliers;
 use skald_ring::HealthCheck;
@@ -54,6 +55,17 @@ impl Shared {
         tokio::spawn(lifecycle.shutdown_token().run_until_cancelled_owned(ticks));
     }
 
+    /// What the health reports of this process say about it.
+    pub(crate) fn process_identity(&self) -> ProcessIdentity {
+        ProcessIdentity {
+            name: self.identity.id.clone(),
+            roles: Roles::named(self.config.roles().into_iter().map(|role| role.name())),
+            addr: self.identity.grpc.clone(),
+            zone: self.config.ingester.lifecycler.availability_zone.clone(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+        }
+    }
+
     /// Starts comparing this process with its peers. Call it once all roles are added.
     pub(crate) fn report_health(&self, lifecycle: &Lifecycle) {
         if self.config.is_standalone() {
@@ -66,6 +78,7 @@ impl Shared {
             gossip: self.gossip.clone(),
             ring: self.ring,
             incarnation: self.identity.incarnation,
+            identity: self.process_identity(),
             ingesters: self.peers.ingesters(),
             is_ready: Arc::new(move || checked.ready().is_ok()),
         };

@@ -128,6 +128,12 @@ fn the_largest_record_fits_a_packet() {
     assert!(instance.validate(&ring).is_ok());
     let bytes = record_codec::encode_record(&ring, &instance).len();
     assert!(bytes <= RECORD_BYTES_MAX, "{bytes}");
+    instance.process = Some(crate::Process { name: "n".repeat(128), roles: u32::MAX });
+    assert!(instance.validate(&ring).is_err());
+    (instance.writer, instance.earlier, instance.last_seq) = (None, None, 0);
+    let encoded = record_codec::encode_record(&ring, &instance);
+    assert!(encoded.len() <= RECORD_BYTES_MAX, "{}", encoded.len());
+    assert_eq!(record_codec::decode_record(&encoded), Some((&*ring, instance.clone())));
     instance.zone.push('z');
     assert!(instance.validate(&ring).is_err());
 }

@@ -42,6 +42,7 @@ async fn run(seed: u64, faults: [Injection; 3]) -> [Option<u64>; 3] {
         checks.push(check);
         let checked = monitor.clone();
         let membership = Membership {
+            identity: Default::default(),
             monitor: monitor.clone(),
             gossip: gossip.clone(),
             ring,

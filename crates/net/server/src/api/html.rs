@@ -82,6 +82,12 @@ impl Markup {
         Self(format!("<table>\n{header}{}</table>\n", Self::from_iter(rows)))
     }
 
+    /// Wraps the fragment in a block with a CSS class.
+    #[must_use]
+    pub fn in_class(self, class: &str) -> Self {
+        Self(format!("<div class=\"{}\">{self}</div>\n", escaped(class)))
+    }
+
     /// Wraps the fragment in a form that posts to the page's own address.
     #[must_use]
     pub fn in_form(self) -> Self {

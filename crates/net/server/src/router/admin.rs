@@ -1,14 +1,14 @@
 //! The admin endpoints and status pages of every process, regardless of its roles.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
+use async_trait::async_trait;
 use axum::{
     Form, Json, Router,
     extract::{Query, State},
     response::{IntoResponse, Response},
     routing::{MethodRouter, get},
 };
-use futures::future::BoxFuture;
 use http::{HeaderMap, StatusCode, header, request::Parts};
 use serde::{Deserialize, Serialize};
 use skald_config::{Config, LogLevel, as_yaml, diff_yaml};
@@ -22,8 +22,14 @@ use crate::{
     telemetry::METRICS_CONTENT_TYPE,
 };
 
-/// Renders the figures at the top of `/status`.
-pub type Overview = Arc<dyn Fn() -> BoxFuture<'static, Markup> + Send + Sync>;
+/// The content of `/status`.
+#[async_trait]
+pub trait Overview: Send + Sync {
+    /// The state of the cluster, for programs.
+    async fn json(&self) -> serde_json::Value;
+    /// The page above its links. `of_process` introduces the part that is about this process.
+    async fn html(&self, of_process: Markup) -> Markup;
+}
 
 /// Lists some running ingesters, by which a client recognises one cluster at two addresses.
 pub type IngesterIds = Arc<dyn Fn() -> Vec<String> + Send + Sync>;
@@ -33,7 +39,7 @@ pub(crate) struct Admin {
     pub(crate) parts: Arc<ServerParts>,
     /// Pages of the services, linked from `/status`.
     pub(crate) links: Vec<(&'static str, &'static str)>,
-    pub(crate) overview: Option<Overview>,
+    pub(crate) overview: Option<Arc<dyn Overview>>,
     pub(crate) ingester_ids: Option<IngesterIds>,
 }
 
@@ -50,8 +56,11 @@ const PAGES: [(&str, &str); 6] = [
 /// Builds the admin routes. `/` serves `home`, or the list of pages if there is none.
 pub(crate) fn router(admin: Admin, home: Option<MethodRouter>) -> Router {
     let admin = Arc::new(admin);
-    let list =
-        |path: &'static str| get(move |State(admin): State<Arc<Admin>>| async move { index(&admin, path).await });
+    let list = |path: &'static str| {
+        get(
+            move |State(admin): State<Arc<Admin>>, headers: HeaderMap| async move { index(&admin, path, &headers).await },
+        )
+    };
     let home = home.unwrap_or_else(|| list("/").with_state(Arc::clone(&admin)));
     Router::new()
         .route("/status", list("/status"))
@@ -152,11 +161,14 @@ async fn build_info() -> Json<BuildInfo> {
     Json(BuildInfo::THIS)
 }
 
-async fn index(admin: &Admin, path: &str) -> Response {
-    let overview = match &admin.overview {
-        Some(overview) => overview().await,
-        None => Markup::default(),
-    };
+async fn index(admin: &Admin, path: &str, headers: &HeaderMap) -> Response {
+    let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    if accept.contains("application/json") {
+        return match &admin.overview {
+            Some(overview) => ([(header::VARY, "Accept")], Json(overview.json().await)).into_response(),
+            None => ApiError::unavailable("starting", Duration::from_secs(1)).into_response(),
+        };
+    }
     let parts = &admin.parts;
     let root = root_of(&parts.config.server.http_path_prefix, path);
     let roles: Vec<&str> = parts.config.roles().into_iter().map(|role| role.name()).collect();
@@ -164,16 +176,16 @@ async fn index(admin: &Admin, path: &str) -> Response {
         Ok(()) => "ready".to_owned(),
         Err(reason) => reason.to_string(),
     };
-    let summary = format!("Skald {} · {} · {state}", env!("CARGO_PKG_VERSION"), roles.join(", "));
+    let summary = format!("This process: Skald {} · {} · {state}", env!("CARGO_PKG_VERSION"), roles.join(", "));
+    let overview = match &admin.overview {
+        Some(overview) => overview.html(Markup::paragraph(&summary)).await,
+        None => Markup::paragraph(&summary),
+    };
     let rows = admin.links.iter().chain(&PAGES).map(|(path, description)| {
         let url = format!("{root}{}", path.trim_start_matches('/'));
         Markup::row(None, [Markup::link(&url, path), Markup::text(description)])
     });
-    status_page(
-        &root,
-        "Status",
-        &Markup::from_iter([Markup::paragraph(&summary), overview, Markup::table(&["Page", "Shows"], rows)]),
-    )
+    status_page(&root, "Status", &Markup::from_iter([overview, Markup::table(&["Page", "Shows"], rows)]))
 }
 
 /// Responds with an HTML page to browsers and with plain text to other clients.

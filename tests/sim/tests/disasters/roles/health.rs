@@ -31,6 +31,7 @@ impl Start {
         monitor.add_work(work, needs);
         let checked = monitor.clone();
         let membership = Membership {
+            identity: Default::default(),
             monitor: monitor.clone(),
             gossip: environment.gossip.clone(),
             ring: environment.ring,

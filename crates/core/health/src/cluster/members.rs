@@ -1,0 +1,191 @@
+//! The processes that the rings know. A process has a health report, and a record in the ring of some of its roles. Either
+//! may be missing: an ingester that replays its WAL reports nothing yet, and a report of version 1.4 has no name.
+
+use std::{
+    collections::BTreeMap,
+    ops::{BitAnd, BitOr},
+    sync::Arc,
+    time::Duration,
+};
+
+use skald_ring::{
+    COMPACTOR_RING, DISTRIBUTOR_RING, HEALTH_RING, INDEX_GATEWAY_RING, INGESTER_RING, Incarnation, Instance,
+    RULER_RING, Record, Rings, SCHEDULER_RING, State,
+};
+
+use crate::{Report, Work};
+
+/// A set of roles. The bits travel in health reports, and never change.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Roles(pub(crate) u32);
+
+/// The name of each role and its ring, in the order of the bits.
+const ROLES: [(&str, Option<&str>); 9] = [
+    ("distributor", Some(DISTRIBUTOR_RING)),
+    ("ingester", Some(INGESTER_RING)),
+    ("querier", None),
+    ("query-frontend", None),
+    ("query-scheduler", Some(SCHEDULER_RING)),
+    ("index-gateway", Some(INDEX_GATEWAY_RING)),
+    ("compactor", Some(COMPACTOR_RING)),
+    ("ruler", Some(RULER_RING)),
+    ("kafka", None),
+];
+
+impl Roles {
+    pub(super) const DISTRIBUTOR: Self = Self(1);
+    pub(super) const INGESTER: Self = Self(1 << 1);
+    pub(super) const QUERIER: Self = Self(1 << 2);
+    pub(super) const FRONTEND: Self = Self(1 << 3);
+    pub(super) const SCHEDULER: Self = Self(1 << 4);
+    pub(super) const GATEWAY: Self = Self(1 << 5);
+    pub(super) const COMPACTOR: Self = Self(1 << 6);
+    pub(super) const RULER: Self = Self(1 << 7);
+    pub(super) const KAFKA: Self = Self(1 << 8);
+    /// The roles of `-target=all`.
+    pub(super) const ALL: Self = Self(Self::KAFKA.0 - 1);
+    /// Rulers and consumers of Kafka are optional.
+    pub(super) const REQUIRED: Self = Self(Self::RULER.0 - 1);
+
+    /// The roles with these names, as in `-target`.
+    pub fn named<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
+        let bits = names.into_iter().filter_map(|name| ROLES.iter().position(|(role, _)| *role == name));
+        Self(bits.fold(0, |all, bit| all | 1 << bit))
+    }
+
+    /// The names of the roles.
+    pub fn names(self) -> impl Iterator<Item = &'static str> {
+        self.each().map(|role| ROLES[role.0.trailing_zeros() as usize].0)
+    }
+
+    pub(super) fn each(self) -> impl Iterator<Item = Self> {
+        (0..ROLES.len()).map(|bit| Self(1 << bit)).filter(move |role| self.overlaps(*role))
+    }
+
+    pub(super) const fn overlaps(self, other: Self) -> bool {
+        self.0 & other.0 != 0
+    }
+}
+
+impl BitOr for Roles {
+    type Output = Self;
+
+    fn bitor(self, other: Self) -> Self {
+        Self(self.0 | other.0)
+    }
+}
+
+impl BitAnd for Roles {
+    type Output = Self;
+
+    fn bitand(self, other: Self) -> Self {
+        Self(self.0 & other.0)
+    }
+}
+
+/// One run of a process.
+#[derive(Clone, Debug)]
+pub struct Member {
+    /// A record with its incarnation, zone and version, and with its address unless that is unknown.
+    pub instance: Arc<Instance>,
+    pub(super) name: Option<String>,
+    pub(super) roles: Roles,
+    pub(super) report: Option<Report>,
+    /// Its state in the ring of ingesters.
+    pub(super) ingester: Option<State>,
+    /// The time since any of its records changed.
+    pub(super) silence: Duration,
+    /// Its last heartbeat, by its own clock.
+    pub(super) heartbeat_ms: u64,
+    /// True if it has stopped in order, or was forgotten. An ingester with unflushed lines stays.
+    pub(super) has_left: bool,
+}
+
+impl Member {
+    /// All runs that `rings` know. `own` is the health record of the caller, which a process without peers does not publish.
+    pub fn all(rings: &Rings, own: Instance, now_ms: u64) -> Vec<Self> {
+        let mut runs: BTreeMap<(Option<Incarnation>, &str), Vec<(&str, &Record)>> = BTreeMap::new();
+        for ring in [HEALTH_RING].into_iter().chain(ROLES.iter().filter_map(|(_, ring)| *ring)) {
+            for record in rings.records(ring) {
+                // A record from the bucket may have no incarnation.
+                let id = if record.instance.incarnation.is_some() { "" } else { &record.instance.id };
+                runs.entry((record.instance.incarnation, id)).or_default().push((ring, record));
+            }
+        }
+        let of_own = runs.remove(&(own.incarnation, "")).unwrap_or_default();
+        let mut own = Self::of_record(HEALTH_RING, Arc::new(own), Duration::ZERO);
+        own.ingester = of_own.iter().find(|(ring, _)| *ring == INGESTER_RING).map(|(_, record)| record.instance.state);
+        own.heartbeat_ms = now_ms;
+        let others = runs.into_values().filter_map(|records| Self::of_records(&records, now_ms));
+        others.chain([own]).collect()
+    }
+
+    /// Whether a call may bring its description.
+    pub fn can_be_asked(&self) -> bool {
+        !self.has_left && !self.instance.addr.is_empty()
+    }
+
+    fn of_record(ring: &str, instance: Arc<Instance>, silence: Duration) -> Self {
+        let is_report = ring == HEALTH_RING;
+        let (name, roles) = match &instance.process {
+            Some(process) => (Some(process.name.clone()), Roles(process.roles)),
+            None if is_report => (None, Roles::default()),
+            None => {
+                let roles = ROLES.iter().filter(|(_, own)| *own == Some(ring)).map(|(name, _)| *name);
+                (Some(instance.id.clone()), Roles::named(roles))
+            }
+        };
+        Self {
+            name,
+            roles,
+            report: is_report.then(|| Report::from_token(instance.token)),
+            ingester: (ring == INGESTER_RING).then_some(instance.state),
+            silence,
+            heartbeat_ms: instance.heartbeat_ms,
+            has_left: instance.state == State::Left,
+            instance,
+        }
+    }
+
+    /// Joins the records of one run, of which the health report comes first.
+    fn of_records(records: &[(&str, &Record)], now_ms: u64) -> Option<Self> {
+        let parts = records.iter().map(|(ring, record)| {
+            // Another member has written the tombstone of a forgotten one.
+            let heard_ms = if record.instance.forgotten { 0 } else { record.seen_ms };
+            let silence = Duration::from_millis(now_ms.saturating_sub(heard_ms));
+            Self::of_record(ring, Arc::clone(&record.instance), silence)
+        });
+        let mut member = parts.reduce(|all, part| Self {
+            instance: if all.instance.addr.is_empty() { part.instance } else { all.instance },
+            name: all.name.or(part.name),
+            roles: all.roles | part.roles,
+            report: all.report,
+            ingester: all.ingester.or(part.ingester),
+            silence: all.silence.min(part.silence),
+            heartbeat_ms: all.heartbeat_ms.max(part.heartbeat_ms),
+            has_left: all.has_left || part.has_left,
+        })?;
+        if let Some(state) = member.ingester {
+            member.has_left = state == State::Left;
+        }
+        let is_unnamed = records.iter().all(|(_, record)| record.instance.process.is_none());
+        if let Some(report) = member.report.filter(|_| is_unnamed) {
+            // Version 1.4 shows the roles without a ring by their work. A scheduler has a querier's work only beside one.
+            for (work, role) in [(Work::Tasks, Roles::QUERIER), (Work::Queries, Roles::FRONTEND)] {
+                if report.works & work.bit() != 0 {
+                    member.roles = member.roles | role;
+                }
+            }
+        }
+        Some(member)
+    }
+
+    pub(super) fn started_ms(&self) -> u64 {
+        self.instance.incarnation.map_or(0, |run| run.started_ms)
+    }
+
+    /// The time for which it had run at its last heartbeat.
+    pub(super) fn uptime(&self) -> Duration {
+        Duration::from_millis(self.heartbeat_ms.saturating_sub(self.started_ms()))
+    }
+}
