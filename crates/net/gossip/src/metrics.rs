@@ -35,6 +35,7 @@ impl Collector for RingCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
         let members: Family<[(&str, String); 2], Gauge> = Family::default();
         let sick: Family<[(&str, String); 1], Gauge> = Family::default();
+        let unhealthy: Family<[(&str, String); 2], Gauge> = Family::default();
         for (name, config) in &self.rings {
             let view = self.gossip.view(name, config);
             let gauge =
@@ -45,6 +46,9 @@ impl Collector for RingCollector {
             gauge(UNHEALTHY).set(0);
             for member in view.members() {
                 gauge(if member.healthy { member.instance.state.name() } else { UNHEALTHY }).inc();
+                if !member.healthy {
+                    unhealthy.get_or_create(&[("name", name.clone()), ("member", member.instance.id.clone())]).set(1);
+                }
             }
             let sick_members = view.members().iter().filter(|it| it.healthy && it.instance.health == Health::Sick);
             sick.get_or_create(&[("name", name.clone())]).set(sick_members.count() as i64);
@@ -53,6 +57,9 @@ impl Collector for RingCollector {
         members.encode(encoder.encode_descriptor("loki_ring_members", help, None, members.metric_type())?)?;
         let help = "Members of a ring that send heartbeats, but report that they cannot do their work";
         sick.encode(encoder.encode_descriptor("skald_ring_sick_members", help, None, sick.metric_type())?)?;
+        let help = "1 for each member of a ring whose heartbeat has timed out";
+        let name = "skald_ring_unhealthy_member";
+        unhealthy.encode(encoder.encode_descriptor(name, help, None, unhealthy.metric_type())?)?;
 
         let peers = ConstGauge::new(self.gossip.peer_count() as i64);
         let help = "Processes that take part in gossip, this one included";
@@ -83,6 +90,10 @@ impl Collector for RingCollector {
 mod tests {
     use super::*;
     use skald_ring::Instance;
+    use std::sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering::Relaxed},
+    };
 
     #[test]
     fn members_are_counted_by_state() {
@@ -105,5 +116,24 @@ mod tests {
         ] {
             assert!(text.lines().any(|l| l == line), "{line} in\n{text}");
         }
+    }
+
+    #[test]
+    fn unhealthy_members_are_named() {
+        let seconds = Arc::new(AtomicI64::new(1000));
+        let now = Arc::clone(&seconds);
+        let gossip = Gossip::in_process(skald_runtime::Clock::new(move || now.load(Relaxed) * 1_000_000_000));
+        let heartbeat = |id| {
+            gossip.update("ingester", Instance { state: State::Active, ..Instance::new("ingester", id, "") }).unwrap();
+        };
+        heartbeat("silent");
+        seconds.fetch_add(120, Relaxed);
+        heartbeat("well");
+        let mut registry = Registry::default();
+        register_metrics(&mut registry, &gossip, &[("ingester", RingConfig::default())]);
+        let mut text = String::new();
+        prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
+        let named = Vec::from_iter(text.lines().filter(|line| line.starts_with("skald_ring_unhealthy_member")));
+        assert_eq!(named, [r#"skald_ring_unhealthy_member{name="ingester",member="silent"} 1"#]);
     }
 }
