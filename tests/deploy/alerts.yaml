@@ -1,4 +1,5 @@
 # Input of `promtool test rules`. Each namespace is a cluster. In the tests of compactors, one falls behind and the other catches up.
+# faults.yaml tests when each alert begins and ends.
 rule_files: [../../deploy/helm/skald/files/rules.yaml]
 evaluation_interval: 5m
 tests:
@@ -84,7 +85,7 @@ tests:
   - interval: 1m
     input_series:
       - {series: 'loki_prometheus_notifications_queue_length{namespace="behind"}', values: 1+0x15}
-      - {series: 'loki_prometheus_notifications_queue_length{namespace="busy"}', values: 1 0 1 1 1 1 0 1 1 1 1 0 1 1 1 1}
+      - {series: 'loki_prometheus_notifications_queue_length{namespace="busy"}', values: 1 1 1 1 0 1 1 1 1 0 1 1 1 1 0 1}
     promql_expr_test:
       - expr: *firing
         eval_time: 15m
@@ -137,3 +138,116 @@ tests:
           - {labels: '{alertname="SkaldTenantSilent", namespace="restarted"}', value: 1}
       - {expr: *firing, eval_time: 36h, exp_samples: *silent}
       - {expr: *firing, eval_time: 38h}
+  # Each fault raises one alert, although it shows in the metrics of others.
+  - interval: 1m
+    input_series:
+      - {series: 'skald_dependency_up{namespace="disk", instance="10.0.0.7:3100", dependency="wal_disk"}', values: 0x30}
+      - {series: 'loki_ingester_wal_disk_usage_percent{namespace="disk", instance="10.0.0.7:3100"}', values: 100x30}
+      - {series: 'loki_ingester_flush_queue_length{namespace="disk", instance="10.0.0.7:3100"}', values: 9x30}
+      - {series: 'loki_distributor_ingester_appends_total{namespace="disk", ingester="10.0.0.7:9095"}', values: 0+60x30}
+      - {series: 'loki_distributor_ingester_append_failures_total{namespace="disk", ingester="10.0.0.7:9095"}', values: 0+60x30}
+      - {series: 'skald_dependency_up{namespace="kafka", instance="a", dependency="kafka"}', values: 0x30}
+      - {series: 'skald_kafka_up{namespace="kafka", instance="a"}', values: 0x30}
+      - {series: 'skald_dependency_up{namespace="clock", instance="a", dependency="clock"}', values: 0x30}
+      - {series: 'skald_dependency_up{namespace="clock", instance="a", dependency="bucket_reads"}', values: 0x30}
+      - {series: 'skald_dependency_up{namespace="two", instance="a", dependency="clock"}', values: 0x30}
+      - {series: 'skald_dependency_up{namespace="two", instance="b", dependency="clock"}', values: 1x30}
+      - {series: 'skald_dependency_up{namespace="two", instance="b", dependency="bucket_reads"}', values: 0x30}
+      - {series: 'skald_ingester_flush_failures_total{namespace="flushes"}', values: 0+6x30}
+      - {series: 'skald_ingester_flushes_total{namespace="flushes"}', values: 4x30}
+      - {series: 'loki_ingester_flush_queue_length{namespace="flushes"}', values: 9x30}
+      - {series: 'skald_ingester_flush_failures_total{namespace="some-flushes"}', values: 0+1x30}
+      - {series: 'skald_ingester_flushes_total{namespace="some-flushes"}', values: 0+1x30}
+      - {series: 'loki_ingester_flush_queue_length{namespace="some-flushes"}', values: 9x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="SkaldIngesterDiskFilling", namespace="disk"}', value: 1}
+          - {labels: '{alertname="SkaldKafkaUnreachable", namespace="kafka"}', value: 1}
+          - {labels: '{alertname="SkaldClockIsWrong", namespace="clock"}', value: 1}
+          - {labels: '{alertname="SkaldClockIsWrong", namespace="two"}', value: 1}
+          - {labels: '{alertname="SkaldDependencyFails", namespace="two"}', value: 1}
+          - {labels: '{alertname="SkaldIngesterFlushesFail", namespace="flushes"}', value: 1}
+          - {labels: '{alertname="SkaldIngesterFlushesLag", namespace="some-flushes"}', value: 1}
+  # Flushes fail for twelve minutes. A restart repairs that, with a new address or with the old one.
+  - interval: 1m
+    input_series:
+      - {series: 'skald_ingester_flush_failures_total{namespace="moved"}', values: 0+6x12 stale}
+      - {series: 'skald_ingester_flush_failures_total{namespace="stayed"}', values: 0+6x12 0x20}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m}
+  # A replay has found corrupt records before the first scrape. Elsewhere, a scrape fails long after a loss.
+  - interval: 5m
+    input_series:
+      - {series: 'loki_ingester_wal_corruptions_total{namespace="replayed"}', values: _x36 2x20}
+      - {series: 'loki_ingester_wal_corruptions_total{namespace="old"}', values: 2x25 stale 2x30}
+      - {series: 'skald_kafka_records_total{namespace="old", outcome="expired"}', values: 2x25 stale 2x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 190m
+        exp_samples: [{labels: '{alertname="SkaldWriteAheadLogDamaged", namespace="replayed"}', value: 1}]
+      - {expr: *firing, eval_time: 250m}
+  # Summaries name the process. The namespace `plain` is outside Kubernetes, and its ring is that of version 1.4.
+  - interval: 5m
+    input_series:
+      - {series: 'loki_ingester_wal_disk_usage_percent{namespace="logs", instance="10.0.0.7:3100", pod="ingester-0"}', values: 85x6}
+      - {series: 'skald_dependency_up{namespace="plain", instance="db1:3100", dependency="wal_disk"}', values: 0x6}
+      - {series: 'loki_ring_members{namespace="logs", name="ingester", state="Unhealthy"}', values: 2x6}
+      - {series: 'skald_ring_unhealthy_member{namespace="logs", name="ingester", member="ingester-2", pod="a"}', values: 1x6}
+      - {series: 'skald_ring_unhealthy_member{namespace="logs", name="ingester", member="ingester-2", pod="b"}', values: 1x6}
+      - {series: 'skald_ring_unhealthy_member{namespace="logs", name="ingester", member="ingester-1", pod="a"}', values: 1x6}
+      - {series: 'skald_ring_unhealthy_member{namespace="logs", name="ruler", member="ruler-0", pod="a"}', values: 1x6}
+      - {series: 'loki_ring_members{namespace="plain", name="ingester", state="Unhealthy"}', values: 1x6}
+      - {series: 'skald_query_scheduler_ejected_queriers{job="scheduler", pod="a"}', values: 1x6}
+      - {series: 'skald_query_scheduler_ejected_queriers{job="scheduler", pod="b"}', values: 1x6}
+    alert_rule_test:
+      - alertname: SkaldIngesterDiskFilling
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: logs, instance: '10.0.0.7:3100', pod: ingester-0}
+            exp_annotations:
+              summary: The WAL disk of ingester-0 is 85 % full
+              description: &disk Above ingester.wal.disk_full_threshold, the ingester rejects pushes unless 2 GB are free. If SkaldIngesterFlushesFail fires too, fix that first. Otherwise check compaction, or enlarge the volume.
+              runbook: docs/runbooks.md#skaldingesterdiskfilling
+          - exp_labels: {severity: critical, namespace: plain, instance: 'db1:3100'}
+            exp_annotations: {summary: 'The WAL disk of db1:3100 is full', description: *disk, runbook: docs/runbooks.md#skaldingesterdiskfilling}
+      - alertname: SkaldIngesterUnhealthy
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: logs, name: ingester}
+            exp_annotations:
+              summary: '2 ingesters are unhealthy in the ring: ingester-1, ingester-2'
+              description: &ring If one more goes down, pushes and queries can fail. Restart the ingester with its volume. If the volume is lost, forget the ingester at /ring.
+              runbook: docs/runbooks.md#skaldingesterunhealthy
+          - exp_labels: {severity: critical, namespace: plain, name: ingester}
+            exp_annotations: {summary: An ingester is unhealthy in the ring, description: *ring, runbook: docs/runbooks.md#skaldingesterunhealthy}
+      - alertname: SkaldQuerierIsAvoided
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: scheduler}
+            exp_annotations:
+              summary: scheduler avoids a querier after failed or slow probes
+              description: The other queriers take over, so queries may be slower. `skaldctl status` names the querier. Check its CPU, its memory and the network to it.
+              runbook: docs/runbooks.md#skaldquerierisavoided
+  # Prometheus has lost the first ingester too. Two others share a host.
+  - interval: 1m
+    input_series:
+      - {series: 'loki_ingester_wal_bytes_in_use{namespace="logs", instance="10.0.0.7:3100", pod="ingester-0"}', values: 1 stale}
+      - {series: 'loki_ingester_wal_bytes_in_use{namespace="logs", instance="10.0.0.70:3100", pod="ingester-1"}', values: 1x30}
+      - {series: 'loki_ingester_wal_bytes_in_use{namespace="logs", instance="10.0.0.70:3101", pod="ingester-2"}', values: 1x30}
+      - {series: 'loki_distributor_ingester_appends_total{namespace="logs", ingester="10.0.0.7:9095"}', values: 0+60x30}
+      - {series: 'loki_distributor_ingester_append_failures_total{namespace="logs", ingester="10.0.0.7:9095"}', values: 0+60x30}
+      - {series: 'loki_distributor_ingester_appends_total{namespace="logs", ingester="10.0.0.70:9095"}', values: 0+60x30}
+      - {series: 'loki_distributor_ingester_append_failures_total{namespace="logs", ingester="10.0.0.70:9095"}', values: 0+30x30}
+    alert_rule_test:
+      - alertname: SkaldIngesterAppendsFail
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: logs, ingester: '10.0.0.7:9095'}
+            exp_annotations:
+              summary: 100 % of the writes to ingester-0 fail
+              description: &appends Pushes succeed as long as a quorum of replicas accepts them. Check the log, disk and network of that ingester.
+              runbook: docs/runbooks.md#skaldingesterappendsfail
+          - exp_labels: {severity: warning, namespace: logs, ingester: '10.0.0.70:9095'}
+            exp_annotations: {summary: '50 % of the writes to 10.0.0.70:9095 fail', description: *appends, runbook: docs/runbooks.md#skaldingesterappendsfail}

@@ -36,7 +36,7 @@ const DECLARED_ELSEWHERE: [(&str, &str); 4] = [
 /// If a file cannot be read, or the type of a metric is unknown.
 pub fn page() -> Result<String> {
     let mut out =
-        format!("{INTRODUCTION}\n## Alerts\n\n| Alert and runbook | Severity | Fires after |\n|---|---|---|\n");
+        format!("{INTRODUCTION}\n## Alerts\n\n| Alert and runbook | Severity | Pending for |\n|---|---|---|\n");
     for file in RULES {
         let rules: Value = yaml_serde::from_str(&read(file)?).context(file)?;
         for rule in items(&rules["groups"]).flat_map(|group| items(&group["rules"])) {

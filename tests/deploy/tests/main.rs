@@ -7,6 +7,7 @@
 //! - `programs`: the rendered arguments and files are accepted by the programs.
 //! - `commands`: `skaldctl` imports, repairs and backs up with every shipped configuration.
 //! - `monitoring`: rules and dashboard are well-formed.
+//! - `faults`: every alert fires during a lasting fault, and not after a short one.
 //! - `images`: Dockerfile and Compose file.
 //! - `packages`: the release job's files, and all shell scripts.
 //! - `documents`: commands and links of the pages, generated parts.
@@ -27,6 +28,7 @@ mod closed;
 mod commands;
 mod consistency;
 mod documents;
+mod faults;
 mod gateway;
 mod images;
 mod login;

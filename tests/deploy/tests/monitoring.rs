@@ -25,7 +25,7 @@ pub(crate) struct Rules {
 pub(crate) struct Group {
     name: String,
     #[serde(default)]
-    interval: String,
+    pub(crate) interval: String,
     pub(crate) rules: Vec<Rule>,
 }
 
@@ -35,8 +35,8 @@ pub(crate) struct Rule {
     pub(crate) alert: String,
     pub(crate) expr: String,
     #[serde(default, rename = "for")]
-    wait: String,
-    labels: Labels,
+    pub(crate) wait: String,
+    pub(crate) labels: Labels,
     annotations: Labels,
 }
 
@@ -83,6 +83,15 @@ struct Relabeling {
 /// The rules of the chart.
 pub(crate) fn rules() -> Result<Rules> {
     yaml_serde::from_str(&read("deploy/helm/skald/files/rules.yaml")?).context("rules.yaml")
+}
+
+/// All files and objects with alerts: the chart's, those of its templates, and Compose's.
+pub(crate) fn shipped_rules() -> Result<Vec<Rules>> {
+    let rendered = render(&["-f", PRODUCTION, "--set", "jobs.a.args={ready},jobs.a.schedule=@daily"])?;
+    let of_chart = rendered.iter().filter(|object| object.kind() == "PrometheusRule");
+    let mut all: Vec<_> = of_chart.map(|object| Rules::deserialize(&object.0["spec"])).collect::<Result<_, _>>()?;
+    all.push(yaml_serde::from_str(&read("deploy/docker/cluster/rules.yaml")?)?);
+    Ok(all)
 }
 
 /// The dashboard of the chart.
@@ -164,14 +173,25 @@ fn alerts_say_what_to_do() -> Result<()> {
     Ok(())
 }
 
+/// In Kubernetes `instance` is an address, and elsewhere there is no `pod`.
+#[test]
+fn an_alert_about_one_process_names_it() -> Result<()> {
+    for Rule { alert, expr, annotations, .. } in rules()?.groups.into_iter().flat_map(|group| group.rules) {
+        let lists = expr.split("by (").skip(1).filter_map(|rest| rest.split_once(')'));
+        for (list, _) in lists {
+            let has = |label| list.split(',').any(|name| name.trim() == label);
+            ensure!(has("instance") == has("pod"), "{alert} must keep both instance and pod, or neither");
+            let names_it = annotations["summary"].contains("{{ or $labels.pod $labels.instance }}");
+            ensure!(names_it || !has("instance"), "the summary of {alert} does not name its process");
+        }
+    }
+    Ok(())
+}
+
 #[test]
 fn every_alert_links_to_a_runbook_and_every_runbook_has_an_alert() -> Result<()> {
-    let rendered = render(&["-f", PRODUCTION, "--set", "jobs.a.args={ready},jobs.a.schedule=@daily"])?;
-    let of_template = |name| anyhow::Ok(Rules::deserialize(&find(&rendered, "PrometheusRule", name)?.0["spec"])?);
-    let of_compose = yaml_serde::from_str(&read("deploy/docker/cluster/rules.yaml")?)?;
-    let all: [Rules; 4] = [rules()?, of_template("skald-components")?, of_template("skald-jobs")?, of_compose];
     let mut alerts = BTreeSet::new();
-    for rule in all.into_iter().flat_map(|rules| rules.groups).flat_map(|group| group.rules) {
+    for rule in shipped_rules()?.into_iter().flat_map(|rules| rules.groups).flat_map(|group| group.rules) {
         let link = format!("docs/runbooks.md#{}", rule.alert.to_lowercase());
         ensure!(rule.annotations.get("runbook") == Some(&link), "{} lacks the annotation runbook: {link}", rule.alert);
         alerts.insert(rule.alert);

@@ -1,12 +1,20 @@
 # The core alerts, each with advice on what to check. The selectors name no job, so the rules cover
 # every Skald that this Prometheus scrapes. The chart's monitoring.rules.runbookUrl turns each `runbook` into a URL.
+#
+# A range keeps a condition true after its fault has ended, and `for` counts that time too. So a range is longer than the
+# pause between retries and well below `for`, or a sign of recovery overrules it. Each alert needs a fault in
+# tests/deploy/faults.yaml, which tests that.
 groups:
   - name: skald-requests
     rules:
+      # Alloy and Promtail wait up to five minutes between retries. Two minutes without a request are no recovery.
       - alert: SkaldRequestErrors
         expr: |
-          100 * sum by (namespace, job, route) (rate(loki_request_duration_seconds_count{status_code=~"5.."}[2m]))
-            / sum by (namespace, job, route) (rate(loki_request_duration_seconds_count[2m])) > 10
+          100 * sum by (namespace, job, route) (rate(loki_request_duration_seconds_count{status_code=~"5.."}[7m]))
+            / sum by (namespace, job, route) (rate(loki_request_duration_seconds_count[7m])) > 10
+          unless
+          100 * sum by (namespace, job, route) (rate(loki_request_duration_seconds_count{status_code!~"5.."}[2m]))
+            / sum by (namespace, job, route) (rate(loki_request_duration_seconds_count[2m])) >= 90
         for: 15m
         labels: {severity: critical}
         annotations:
@@ -14,16 +22,19 @@ groups:
           description: '{{ printf "%.1f" $value }} % of requests fail with 5xx. The process logs the reason.'
           runbook: docs/runbooks.md#skaldrequesterrors
       - alert: SkaldRequestPanics
-        expr: sum by (namespace, job) (increase(loki_panic_total[10m])) > 0
+        expr: sum by (namespace, job, instance, pod) (increase(loki_panic_total[10m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.job }} has panicked'
+          summary: '{{ or $labels.pod $labels.instance }} has panicked'
           description: 'This is a bug in Skald. The log has the panic message, and the request ID or the task that was restarted.'
           runbook: docs/runbooks.md#skaldrequestpanics
       - alert: SkaldPushesSlow
         expr: |
           histogram_quantile(0.99, sum by (namespace, job, le) (
             rate(loki_request_duration_seconds_bucket{route=~"loki_api_v1_push|api_prom_push"}[5m]))) > 2.5
+          unless
+          histogram_quantile(0.99, sum by (namespace, job, le) (
+            rate(loki_request_duration_seconds_bucket{route=~"loki_api_v1_push|api_prom_push"}[2m]))) <= 2.5
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -46,16 +57,40 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'No querier is connected to {{ $labels.job }}'
-          description: 'All queries fail. Check that the queriers are ready, and that their /scheduler/ring lists the schedulers.'
+          description: 'All queries fail. `skaldctl status` shows whether queriers run and are ready. If they are, check that their /scheduler/ring lists the schedulers.'
           runbook: docs/runbooks.md#skaldnoqueriers
+      - alert: SkaldQuerierIsAvoided
+        expr: max by (namespace, job) (max_over_time(skald_query_scheduler_ejected_queriers[2m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.job }} avoids {{ if eq $value 1.0 }}a querier{{ else }}{{ $value }} queriers{{ end }} after failed or slow probes'
+          description: 'The other queriers take over, so queries may be slower. `skaldctl status` names the querier. Check its CPU, its memory and the network to it.'
+          runbook: docs/runbooks.md#skaldquerierisavoided
+      # The clock, the WAL's disk and Kafka have alerts of their own. S3 refuses requests that are signed by a wrong clock.
       - alert: SkaldDependencyFails
-        expr: count by (namespace, job, dependency) (skald_dependency_up == 0) > 0
+        expr: |
+          min by (namespace, job, instance, pod, dependency) (
+            skald_dependency_up{dependency!~"clock|wal_disk|kafka"}
+              unless (
+                skald_dependency_up{dependency=~"bucket_reads|bucket_writes"}
+                  and ignoring (dependency) skald_dependency_up{dependency="clock"} == 0
+              )
+          ) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'The dependency {{ $labels.dependency }} fails for {{ $value }} processes of {{ $labels.job }}'
-          description: 'Their /status page gives the cause. Their work fails over to healthier peers, if there are any.'
+          summary: 'The dependency {{ $labels.dependency }} fails for {{ or $labels.pod $labels.instance }}'
+          description: '`skaldctl status` or any /status page gives the cause. Work fails over to healthier peers, if there are any.'
           runbook: docs/runbooks.md#skalddependencyfails
+      - alert: SkaldClockIsWrong
+        expr: min by (namespace, job, instance, pod) (skald_dependency_up{dependency="clock"}) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The clock of {{ or $labels.pod $labels.instance }} disagrees with that of other processes'
+          description: 'Check the time synchronisation (NTP) of its node. Without a clear majority, this fires for both sides, which `skaldctl status` names.'
+          runbook: docs/runbooks.md#skaldclockiswrong
   - name: skald-write
     rules:
       - alert: SkaldIngesterUnhealthy
@@ -63,7 +98,11 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $value }} ingesters are unhealthy in the ring'
+          # Processes of 1.4 report no names.
+          summary: >-
+            {{ if eq $value 1.0 }}An ingester is{{ else }}{{ $value }} ingesters are{{ end }} unhealthy in the ring
+            {{- range $i, $it := printf `group by (member) (skald_ring_unhealthy_member{namespace=%q, name="ingester"})` $labels.namespace | query | sortByLabel "member" }}
+            {{- if $i }},{{ else }}:{{ end }} {{ $it.Labels.member }}{{ end }}
           description: 'If one more goes down, pushes and queries can fail. Restart the ingester with its volume. If the volume is lost, forget the ingester at /ring.'
           runbook: docs/runbooks.md#skaldingesterunhealthy
       - alert: SkaldTooFewZones
@@ -75,63 +114,100 @@ groups:
           description: 'Lines get fewer replicas, and pushes can fail whenever an ingester restarts.'
           runbook: docs/runbooks.md#skaldtoofewzones
       - alert: SkaldMisdirectedCalls
-        expr: sum by (namespace, job, instance) (rate(skald_misdirected_calls_total[5m])) > 0
+        expr: sum by (namespace, job, instance, pod) (rate(skald_misdirected_calls_total[5m])) > 0
         for: 20m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} refuses calls that are meant for another process or cluster'
+          summary: '{{ or $labels.pod $labels.instance }} refuses calls that are meant for another process or cluster'
           description: 'Start or forget the ring member that had this address before.'
           runbook: docs/runbooks.md#skaldmisdirectedcalls
+      # Processes join each other again once a minute.
       - alert: SkaldForeignGossip
-        expr: sum by (namespace) (rate(skald_gossip_foreign_messages_total[5m])) > 0
+        expr: sum by (namespace) (rate(skald_gossip_foreign_messages_total[3m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: 'Memberlist gossip arrives from processes that use a different bucket'
           description: 'Give each cluster its own memberlist.cluster_label, or correct storage_config.'
           runbook: docs/runbooks.md#skaldforeigngossip
+      # Distributors report an ingester by its gRPC address, which has only the host in common with its own metrics.
+      # A full disk is left to SkaldIngesterDiskFilling.
       - alert: SkaldIngesterAppendsFail
         expr: |
-          100 * sum by (namespace, ingester) (rate(loki_distributor_ingester_append_failures_total[5m]))
-            / sum by (namespace, ingester) (rate(loki_distributor_ingester_appends_total[5m])) > 10
+          max by (namespace, ingester) (
+            label_replace(
+              100 * sum by (namespace, ingester) (rate(loki_distributor_ingester_append_failures_total[5m]))
+                / sum by (namespace, ingester) (rate(loki_distributor_ingester_appends_total[5m])) > 10
+              unless
+              100 * sum by (namespace, ingester) (rate(loki_distributor_ingester_append_failures_total[2m]))
+                / sum by (namespace, ingester) (rate(loki_distributor_ingester_appends_total[2m])) <= 10,
+              "host", "$1", "ingester", "(.+):[0-9]+"
+            )
+            unless on (namespace, host)
+            label_replace(skald_dependency_up{dependency="wal_disk"} == 0, "host", "$1", "instance", "(.+):[0-9]+")
+          )
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: '{{ printf "%.0f" $value }} % of the writes to {{ $labels.ingester }} fail'
+          # The address stays unless exactly one ingester's pod has had that host lately.
+          summary: >-
+            {{ printf "%.0f" $value }} % of the writes to
+            {{ $pods := printf `group by (pod) (label_replace(last_over_time(loki_ingester_wal_bytes_in_use{namespace=%q, pod!=""}[1h]), "host", "$1", "instance", "(.+):[0-9]+")
+            and on (host) label_replace(vector(1), "host", %q, "", ""))` $labels.namespace (reReplaceAll ":[0-9]+$" "" $labels.ingester) | query }}
+            {{- if eq (len $pods) 1 }}{{ $pods | first | label "pod" }}{{ else }}{{ $labels.ingester }}{{ end }} fail
           description: 'Pushes succeed as long as a quorum of replicas accepts them. Check the log, disk and network of that ingester.'
           runbook: docs/runbooks.md#skaldingesterappendsfail
+      # A quota, a lack of inodes or a lower disk_full_threshold stops the WAL below 80 %. The value is then 0.
       - alert: SkaldIngesterDiskFilling
-        expr: max by (namespace, job, instance) (loki_ingester_wal_disk_usage_percent) > 80
+        expr: |
+          max by (namespace, job, instance, pod) (loki_ingester_wal_disk_usage_percent) > 80
+          or min by (namespace, job, instance, pod) (skald_dependency_up{dependency="wal_disk"}) == 0
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'The WAL disk of {{ $labels.instance }} is {{ $value }} % full'
-          description: 'Above ingester.wal.disk_full_threshold, the ingester rejects pushes unless 2 GB are free. The usual cause is failing flushes, so check the object store.'
+          summary: 'The WAL disk of {{ or $labels.pod $labels.instance }} is {{ if $value }}{{ $value }} % {{ end }}full'
+          description: 'Above ingester.wal.disk_full_threshold, the ingester rejects pushes unless 2 GB are free. If SkaldIngesterFlushesFail fires too, fix that first. Otherwise check compaction, or enlarge the volume.'
           runbook: docs/runbooks.md#skaldingesterdiskfilling
+      # A retry follows within 10 s, but a large upload to a store that hangs takes minutes to fail. A flush ends the
+      # condition at once, and so does a restart.
       - alert: SkaldIngesterFlushesFail
-        expr: sum by (namespace, job, instance) (increase(skald_ingester_flush_failures_total[15m])) > 3
+        expr: |
+          sum by (namespace, job, instance, pod) (
+            increase(skald_ingester_flush_failures_total[7m]) > 0 and skald_ingester_flush_failures_total > 0
+              unless increase(skald_ingester_flushes_total[2m]) > 0
+          )
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} cannot write to the object store'
+          summary: '{{ or $labels.pod $labels.instance }} cannot write to the object store'
           description: 'The WAL keeps the unflushed lines, so nothing is lost while its disk has room. The log has the error of the object store.'
           runbook: docs/runbooks.md#skaldingesterflushesfail
+      # Failing flushes and a full disk lengthen the queue too, and have alerts of their own.
       - alert: SkaldIngesterFlushesLag
-        expr: max by (namespace, job, instance) (loki_ingester_flush_queue_length) > 8
+        expr: |
+          max by (namespace, job, instance, pod) (
+            loki_ingester_flush_queue_length > 8
+              unless (increase(skald_ingester_flush_failures_total[7m]) > 0 unless increase(skald_ingester_flushes_total[2m]) > 0)
+              unless ignoring (dependency) skald_dependency_up{dependency="wal_disk"} == 0
+          )
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'The flush queue of {{ $labels.instance }} has {{ $value }} memtables'
+          summary: 'The flush queue of {{ or $labels.pod $labels.instance }} has {{ $value }} memtables'
           description: 'The ingester receives lines faster than it can encode and upload them.'
           runbook: docs/runbooks.md#skaldingesterflusheslag
+      # A replay can find corrupt records before the first scrape, which increase() does not see.
       - alert: SkaldWriteAheadLogDamaged
         expr: |
-          sum by (namespace, job, instance) (increase(loki_ingester_wal_corruptions_total[1h])
-            + increase(skald_ingester_wal_sync_failures_total[1h])
-            + increase(skald_ingester_wal_write_failures_total[1h])) > 0
+          sum by (namespace, job, instance, pod) (
+            increase(loki_ingester_wal_corruptions_total[1h]) > 0
+            or (loki_ingester_wal_corruptions_total > 0 unless last_over_time(loki_ingester_wal_corruptions_total[1h] offset 1h))
+            or increase(skald_ingester_wal_sync_failures_total[1h]) > 0
+            or increase(skald_ingester_wal_write_failures_total[1h]) > 0
+          )
         labels: {severity: critical}
         annotations:
-          summary: 'The WAL disk of {{ $labels.instance }} is failing'
+          summary: 'The WAL disk of {{ or $labels.pod $labels.instance }} is failing'
           description: 'The WAL has corrupt records, or its writes or syncs fail. The other replicas have the lines. Replace the disk.'
           runbook: docs/runbooks.md#skaldwriteaheadlogdamaged
       - alert: SkaldLinesDiscarded
@@ -184,7 +260,7 @@ groups:
       - alert: SkaldKafkaLags
         expr: |
           sum by (namespace, job, topic) (skald_kafka_lag_records) > 10000
-            and sum by (namespace, job, topic) (deriv(skald_kafka_lag_records[10m])) >= 0
+            and sum by (namespace, job, topic) (deriv(skald_kafka_lag_records[5m])) >= 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -192,19 +268,19 @@ groups:
           description: 'Nothing is lost until Kafka deletes the unread records. If the log shows retries, check the limits of the tenant and the ingesters. Otherwise add consumers.'
           runbook: docs/runbooks.md#skaldkafkalags
       - alert: SkaldKafkaUnreachable
-        expr: min by (namespace, job, instance) (skald_kafka_up) == 0
+        expr: min by (namespace, job, instance, pod) (skald_kafka_up) == 0
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} cannot consume from Kafka'
-          description: 'Its lag is not measured meanwhile. /services has the reason: check kafka.brokers, kafka.topics, kafka.authentication, and the ACLs of the group and the topics.'
+          summary: '{{ or $labels.pod $labels.instance }} cannot consume from Kafka'
+          description: 'Its lag is not measured meanwhile. `skaldctl status` has the reason: check kafka.brokers, kafka.topics, kafka.authentication, and the ACLs of the group and the topics.'
           runbook: docs/runbooks.md#skaldkafkaunreachable
       - alert: SkaldKafkaRecordsExpired
-        # The series begins with the first loss, which increase() does not see.
+        # The series begins with the first loss, which increase() does not see. One failed scrape is no beginning.
         expr: |
           sum by (namespace, job, topic) (
             increase(skald_kafka_records_total{outcome="expired"}[1h]) > 0
-            or (skald_kafka_records_total{outcome="expired"} unless skald_kafka_records_total offset 1h)
+            or (skald_kafka_records_total{outcome="expired"} > 0 unless last_over_time(skald_kafka_records_total[1h] offset 1h))
           )
         labels: {severity: critical}
         annotations:
@@ -263,22 +339,22 @@ groups:
           runbook: docs/runbooks.md#skaldclockindoubt
       - alert: SkaldStoreDiskFilling
         expr: |
-          max by (namespace, instance) (
+          max by (namespace, instance, pod) (
             skald_compactor_store_disk_used_bytes > 0.6 * skald_compactor_store_disk_size_bytes
               and predict_linear(skald_compactor_store_disk_used_bytes[1d], 3 * 86400) > 0.9 * skald_compactor_store_disk_size_bytes
           )
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: 'The disk of the store at {{ $labels.instance }} will be nearly full within three days'
+          summary: 'The disk of the store at {{ or $labels.pod $labels.instance }} will be nearly full within three days'
           description: 'Pushes fail on a full disk. To remove the oldest lines instead, set compactor.retention_disk_percent and compactor.retention_enabled.'
           runbook: docs/runbooks.md#skaldstorediskfilling
       - alert: SkaldStoreDiskFullOfOtherFiles
-        expr: max by (namespace, instance) (skald_compactor_store_disk_limit_suspended) > 0
+        expr: max by (namespace, instance, pod) (skald_compactor_store_disk_limit_suspended) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'Other files fill the disk of the store at {{ $labels.instance }} to its limit'
+          summary: 'Other files fill the disk of the store at {{ or $labels.pod $labels.instance }} to its limit'
           description: 'compactor.retention_disk_percent removes no lines meanwhile, so pushes fail once the disk is full. Remove other files, or enlarge the disk.'
           runbook: docs/runbooks.md#skaldstorediskfullofotherfiles
       - alert: SkaldCatalogOutgrowsMemory
@@ -301,12 +377,18 @@ groups:
           summary: 'The root object of the catalog (index) has {{ $value | humanize1024 }}B'
           description: 'Compaction fails once it exceeds 128 MiB. Shorten the retention, or move tenants to another cluster.'
           runbook: docs/runbooks.md#skaldcatalogrootlarge
+      # Retention is tried again after ten minutes, and `for` with so long a range would begin long after a repair. So this
+      # begins only at a failure that follows 15 minutes of failures, and then holds until the next is due.
       - alert: SkaldCompactionFails
-        expr: sum by (namespace, job) (increase(skald_compactor_failures_total[30m])) > 5
-        for: 15m
+        expr: |
+          max_over_time((
+            sum by (namespace, job, instance, pod) (increase(skald_compactor_failures_total[2m])) > 0
+              and sum by (namespace, job, instance, pod) (increase(skald_compactor_failures_total[12m] offset 3m)) > 0
+              and sum by (namespace, job, instance, pod) (increase(skald_compactor_failures_total[12m] offset 15m)) > 0
+          )[11m:1m])
         labels: {severity: warning}
         annotations:
-          summary: 'Compaction is failing in {{ $labels.job }}'
+          summary: 'Compaction is failing in {{ or $labels.pod $labels.instance }}'
           description: 'The log of the compactor gives the cause, which is usually an error of the object store.'
           runbook: docs/runbooks.md#skaldcompactionfails
       - alert: SkaldLinesUnreadable
@@ -336,6 +418,9 @@ groups:
         expr: |
           100 * sum by (namespace, job) (rate(skald_index_gateway_view_failures_total[5m]))
             / sum by (namespace, job) (rate(skald_index_gateway_views_total[5m])) > 5
+          unless
+          100 * sum by (namespace, job) (rate(skald_index_gateway_view_failures_total[2m]))
+            / sum by (namespace, job) (rate(skald_index_gateway_views_total[2m])) <= 5
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -343,11 +428,11 @@ groups:
           description: 'The queries that depend on them fail too. Usually the index gateway cannot read the object store.'
           runbook: docs/runbooks.md#skaldindexgatewayfails
       - alert: SkaldOverridesInvalid
-        expr: min by (namespace, job, instance) (loki_runtime_config_last_reload_successful) == 0
+        expr: min by (namespace, job, instance, pod) (loki_runtime_config_last_reload_successful) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} cannot reload the overrides file'
+          summary: '{{ or $labels.pod $labels.instance }} cannot reload the overrides file'
           description: 'The previous limits stay in effect. The log names the invalid line, and `skald -verify-config` checks a file before you deploy it.'
           runbook: docs/runbooks.md#skaldoverridesinvalid
   - name: skald-rules
@@ -355,52 +440,64 @@ groups:
       - alert: SkaldRulesFail
         expr: |
           sum by (namespace, job, user, rule_group) (skald_ruler_failing_rules) > 0
-          or sum by (namespace, job, user, rule_group) (rate(loki_prometheus_rule_evaluation_failures_total[5m])) > 0
+          or sum by (namespace, job, user, rule_group) (rate(loki_prometheus_rule_evaluation_failures_total[2m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: 'Rules of {{ $labels.user }} in {{ $labels.rule_group }} cannot be evaluated'
           description: 'Their alerts neither fire nor resolve meanwhile. `skaldctl rules list` shows the error of each rule.'
           runbook: docs/runbooks.md#skaldrulesfail
+      # Misses are counted when a slow evaluation ends. The form is that of SkaldCompactionFails.
       - alert: SkaldRulesTooSlow
-        expr: sum by (namespace, job, user, rule_group) (increase(loki_prometheus_rule_group_iterations_missed_total[15m])) > 0
-        for: 15m
+        expr: |
+          max_over_time((
+            sum by (namespace, job, user, rule_group) (increase(loki_prometheus_rule_group_iterations_missed_total[2m])) > 0
+              and sum by (namespace, job, user, rule_group) (increase(loki_prometheus_rule_group_iterations_missed_total[12m] offset 3m)) > 0
+              and sum by (namespace, job, user, rule_group) (increase(loki_prometheus_rule_group_iterations_missed_total[12m] offset 15m)) > 0
+          )[11m:1m])
         labels: {severity: warning}
         annotations:
           summary: 'The rules in {{ $labels.rule_group }} take longer than their interval'
           description: 'Evaluations are missed. Lengthen the interval, shorten the ranges, or add queriers.'
           runbook: docs/runbooks.md#skaldrulestooslow
+      # A load is tried again within a minute, and takes another to fail if the bucket hangs.
       - alert: SkaldRulesUnreadable
         expr: |
           min by (namespace, job, user) (loki_ruler_config_last_reload_successful) == 0
-          or sum by (namespace, job) (rate(skald_ruler_load_failures_total[5m])) > 0
+          or sum by (namespace, job) (rate(skald_ruler_load_failures_total[4m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: 'Rules of {{ or $labels.user "all tenants" }} cannot be read'
           description: 'The last valid rules stay in effect. The log of the ruler names the file or object.'
           runbook: docs/runbooks.md#skaldrulesunreadable
+      # A write to a bucket that hangs takes two minutes to fail.
       - alert: SkaldRuleStateNotSaved
-        expr: sum by (namespace, job) (rate(skald_ruler_checkpoint_failures_total[5m])) > 0
+        expr: sum by (namespace, job, instance, pod) (rate(skald_ruler_checkpoint_failures_total[4m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'Rulers cannot read or write the state of alerts'
+          summary: '{{ or $labels.pod $labels.instance }} cannot read or write the state of alerts'
           description: 'Alerting continues. The log of the ruler says whether the bucket or its disk fails.'
           runbook: docs/runbooks.md#skaldrulestatenotsaved
+      # Alerts are sent again each minute, and the attempts at a receiver that hangs take another.
       - alert: SkaldAlertsNotSent
         expr: |
-          sum by (namespace, job, user) (rate(loki_prometheus_notifications_dropped_total[5m])) > 0
-          or sum by (namespace, job, user) (min_over_time(loki_prometheus_notifications_queue_length[5m])) > 0
-        for: 5m
+          sum by (namespace, job, user) (rate(loki_prometheus_notifications_dropped_total[3m])) > 0
+          or sum by (namespace, job, user) (min_over_time(loki_prometheus_notifications_queue_length[3m])) > 0
+        for: 7m
         labels: {severity: critical}
         annotations:
           summary: 'Alert notifications of {{ $labels.user }} are not delivered'
           description: 'An Alertmanager or a webhook is unreachable, or rejects them. The log of the ruler has its response.'
           runbook: docs/runbooks.md#skaldalertsnotsent
+      # Samples are sent once in a group's interval. The form is that of SkaldCompactionFails, with five minutes of losses.
       - alert: SkaldRecordedSamplesLost
-        expr: sum by (namespace, job, user) (rate(loki_ruler_wal_prometheus_remote_storage_samples_failed_total[5m])) > 0
-        for: 5m
+        expr: |
+          max_over_time((
+            sum by (namespace, job, user) (increase(loki_ruler_wal_prometheus_remote_storage_samples_failed_total[2m])) > 0
+              and sum by (namespace, job, user) (increase(loki_ruler_wal_prometheus_remote_storage_samples_failed_total[12m] offset 5m)) > 0
+          )[11m:1m])
         labels: {severity: warning}
         annotations:
           summary: 'Recorded series of {{ $labels.user }} have gaps'
