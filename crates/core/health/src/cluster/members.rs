@@ -37,7 +37,6 @@ impl Roles {
     pub(super) const INGESTER: Self = Self(1 << 1);
     pub(super) const QUERIER: Self = Self(1 << 2);
     pub(super) const FRONTEND: Self = Self(1 << 3);
-    pub(super) const SCHEDULER: Self = Self(1 << 4);
     pub(super) const GATEWAY: Self = Self(1 << 5);
     pub(super) const COMPACTOR: Self = Self(1 << 6);
     pub(super) const RULER: Self = Self(1 << 7);

@@ -141,9 +141,12 @@ fn a_crash_is_named_until_the_process_is_back() {
 #[test]
 fn a_new_name_replaces_one_process_without_a_wal() {
     let mut cluster = Cluster::new();
-    ["querier-0", "querier-1", "ingester-0"].map(|name| cluster.kill(name));
+    for name in ["querier-0", "querier-1", "ingester-0"] {
+        cluster.kill(name);
+    }
     cluster.pass(40);
-    ["querier-7", "ingester-7"].map(|name| cluster.start(name));
+    cluster.start("querier-7");
+    cluster.start("ingester-7");
     let failing = cluster.status().processes.into_iter().filter(|row| row.is_failing).map(|row| row.roles.concat());
     assert_eq!(Vec::from_iter(failing), ["ingester", "querier"]);
     cluster.start("querier-8");
