@@ -97,7 +97,10 @@ pub fn restarting_thread<T>(name: &'static str, mut work: impl FnMut() -> T) -> 
 /// Logs a restart, and returns its delay.
 fn announce_restart(task: &str, backoff: &mut Backoff) -> Duration {
     let delay = backoff.next_delay();
-    tracing::error!(task, restart_in = ?delay, "a task has panicked");
+    tracing::error!(
+        task, restart_in = ?delay,
+        "a task has panicked, and will be restarted; this is a bug, please report it"
+    );
     delay
 }
 
@@ -112,7 +115,10 @@ pub async fn essential<T>(name: &str, task: impl Future<Output = T>) -> T {
 
 /// Reports that the process cannot go on, because it has lost the task `name`.
 pub fn report_failed_task(name: &str) {
-    tracing::error!(task = name, "a task has failed that the process cannot do without");
+    tracing::error!(
+        task = name,
+        "an essential task has failed, so the process shuts down; please report this with the preceding errors"
+    );
     FAILED_TASK.send_modify(|failed| _ = failed.get_or_insert_with(|| name.to_owned()));
 }
 
