@@ -59,7 +59,7 @@ const SUFFIX: &str = ".wal";
 #[derive(Debug, thiserror::Error)]
 pub enum WalError {
     /// A disk operation failed.
-    #[error("{what} {}: {source}", path.display())]
+    #[error("cannot {what} {}: {source}", path.display())]
     Io {
         /// The operation.
         what: &'static str,
@@ -318,7 +318,10 @@ impl WalDir {
     fn remove(&self, path: &Path) -> bool {
         match self.disk.remove(path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                tracing::warn!(file = %path.display(), %error, "cannot remove a file of the write-ahead log");
+                tracing::warn!(
+                    file = %path.display(), %error,
+                    "cannot remove a WAL file that is no longer needed; it takes disk space until a retry succeeds"
+                );
                 false
             }
             _ => true,

@@ -106,7 +106,10 @@ impl WalDir {
         if self.disk.metadata(&path).is_ok_and(|found| found.is_dir)
             && let Err(error) = self.disk.remove_dir(&path)
         {
-            tracing::warn!(file = %path.display(), %error, "cannot remove a directory of the write-ahead log");
+            tracing::warn!(
+                file = %path.display(), %error,
+                "cannot remove an obsolete directory from the WAL directory; no lines are affected"
+            );
         }
     }
 }

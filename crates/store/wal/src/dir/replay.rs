@@ -30,7 +30,10 @@ impl WalDir {
         let mut file = self.disk.open(&path).map_err(WalError::io("open", &path))?;
         if report.torn_bytes > 0 {
             file.truncate(len).map_err(WalError::io("truncate", &path))?;
-            tracing::warn!(file = %path.display(), from = len, bytes = report.torn_bytes, "cut an interrupted write off the write-ahead log");
+            tracing::warn!(
+                file = %path.display(), from = len, bytes = report.torn_bytes,
+                "truncated an incomplete write at the end of a WAL file, as is expected after a crash; replay continues"
+            );
         }
         file.sync_data().map_err(WalError::io("sync", &path))?;
         self.set_len(number, len);

@@ -61,7 +61,10 @@ impl WalDir {
         if let Err(error) = &taken {
             // A partial reserve would only waste space.
             let _ = self.disk.remove(&path);
-            tracing::warn!(%error, "no room for the reserve of the write-ahead log, it takes no records");
+            tracing::warn!(
+                %error,
+                "cannot reserve disk space for the WAL; rejecting writes: check the free space of the WAL disk"
+            );
         }
         *reserve_released = taken.is_err();
     }

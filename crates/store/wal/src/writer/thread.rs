@@ -46,7 +46,7 @@ impl OpenFile {
             start = end;
         }
         if let Err(error) = file.append(&entries) {
-            tracing::warn!(%error, "cannot write the index of the write-ahead log");
+            tracing::warn!(%error, "cannot write the index of a WAL file; no lines are lost, but check the WAL disk");
             self.index = None;
         }
     }
@@ -140,7 +140,10 @@ impl Writer {
                 }
             }
             Err(error) => {
-                tracing::error!(%error, pushes = group.len(), "write-ahead log");
+                tracing::error!(
+                    %error, pushes = group.len(),
+                    "cannot write to the WAL; this ingester rejects these pushes: check the WAL disk"
+                );
                 for append in group {
                     let _ = append.reply.send(Err(error.clone()));
                 }
