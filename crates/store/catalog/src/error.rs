@@ -35,7 +35,7 @@ pub enum CatalogError {
         key: String,
     },
     /// An ingester's volume was written for another bucket.
-    #[error("the volume belongs to cluster {volume}, but the bucket to {bucket}")]
+    #[error("the WAL belongs to cluster {volume}, but the bucket to {bucket}")]
     ForeignVolume {
         /// The volume's cluster id.
         volume: String,
@@ -43,7 +43,7 @@ pub enum CatalogError {
         bucket: String,
     },
     /// Roots were deleted faster than they could be read, several times in a row.
-    #[error("roots of shard {shard} change faster than they can be read")]
+    #[error("the catalog of shard {shard} changes faster than it can be read")]
     Moving {
         /// The shard.
         shard: u32,
@@ -56,8 +56,8 @@ pub enum CatalogError {
     },
     /// The bucket has had roots, and none of them can be read.
     #[error(
-        "the catalog is lost: cat/{shard}/r/ has no readable root, although lines were folded; rebuild it with \
-         `skaldctl bucket repair`, or restore a backup"
+        "the catalog is lost: cat/{shard}/r/ has no readable catalog version, although lines were compacted; \
+         rebuild it with `skaldctl bucket repair`, or restore a backup"
     )]
     Lost {
         /// The shard.
@@ -101,7 +101,10 @@ pub enum CatalogError {
     Blocking(#[from] BlockingError),
     /// The newest root differs from the one seen earlier for the same generation. Either the bucket lets a create
     /// overwrite objects, or it was restored under a running cluster. Commits have been lost.
-    #[error("{key} was replaced by another root: the bucket does not keep what was created once")]
+    #[error(
+        "catalog version {key} was replaced by another: the object store ignores conditional writes, or was restored \
+         while the cluster ran"
+    )]
     Replaced {
         /// Key of the root.
         key: String,

@@ -78,10 +78,10 @@ pub enum LogEnd {
 impl fmt::Display for LogEnd {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Sealed => "the log was sealed by others",
+            Self::Sealed => "a compactor has closed this ingester's sequence of flushed objects",
             Self::Consumed => "the last upload cannot be confirmed",
-            Self::Overtaken => "the volume is older than the bucket, or a copy of it is in use",
-            Self::Broken => "the bucket lacks objects that this volume has committed",
+            Self::Overtaken => "the WAL is older than the bucket, or a copy of it is in use",
+            Self::Broken => "the bucket lacks objects that this ingester has flushed",
         })
     }
 }
