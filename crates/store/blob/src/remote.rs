@@ -15,6 +15,7 @@ use object_store::{
 };
 
 use crate::error::{NO_WRITE_QUORUM, no_write_quorum};
+use crate::s3::write::error_text;
 use crate::transport::{CONNECT_TIMEOUT, chain_text, connection_error};
 use crate::upload::{self, Mode};
 use crate::{Attempt, BlobError, BlobMeta, Pacer, Progress, check_key};
@@ -232,10 +233,12 @@ pub(crate) fn map_error(key: &str, error: &object_store::Error) -> BlobError {
         }
         E::NotFound { .. } => BlobError::NotFound { key },
         _ if ARCHIVED_CODES.iter().any(|code| reason.contains(code)) => BlobError::Archived { key },
-        E::PermissionDenied { .. } | E::Unauthenticated { .. } => BlobError::Denied { key, reason },
+        E::PermissionDenied { .. } | E::Unauthenticated { .. } => {
+            BlobError::Denied { key, reason: denial_text(reason) }
+        }
         E::Generic { .. } => match status_of(error) {
             // The client does not recognise these statuses for every kind of request.
-            Some(401 | 403) => BlobError::Denied { key, reason },
+            Some(401 | 403) => BlobError::Denied { key, reason: denial_text(reason) },
             Some(408) => BlobError::Unavailable { key, reason },
             Some(429) => BlobError::Throttled { key, reason },
             Some(503) if reason.contains(NO_WRITE_QUORUM) => BlobError::Unavailable { key, reason: no_write_quorum() },
@@ -250,6 +253,16 @@ pub(crate) fn map_error(key: &str, error: &object_store::Error) -> BlobError {
         },
         _ => BlobError::Other { key, reason },
     }
+}
+
+/// Reduces the client's text for a denied request to the address, the status, and the store's code and message.
+fn denial_text(reason: String) -> String {
+    let Some((request, response)) = reason.split_once("status code: ") else { return reason };
+    let url = request.split([' ', '?']).find(|word| word.contains("://")).unwrap_or("the server");
+    let (status, body) = response.split_once(": ").unwrap_or((response, ""));
+    // Azure names the cause only in this element.
+    let body = if body.contains("<AuthenticationErrorDetail>") { body.to_owned() } else { error_text(body) };
+    format!("{url} responds with {status}: {body}")
 }
 
 /// The HTTP status of an error, parsed from its text because the client's type is private. The conformance suite would

@@ -79,7 +79,10 @@ impl<T> KeepingOld<T> {
         let mut last = self.last.lock();
         let last = last.as_mut()?;
         if last.outage.is_none() {
-            tracing::warn!(cause, "the object store's credentials are not renewed, the old ones stay in use");
+            tracing::warn!(
+                cause,
+                "cannot renew the object store's credentials; retrying, and using the old ones until they expire"
+            );
         }
         let since = last.outage.as_ref().map_or(now, |outage| outage.since);
         last.outage = Some(Outage { since, retry_at: now + RETRY_INTERVAL });

@@ -211,6 +211,7 @@ async fn archived_objects_are_recognised() {
         (403, "InvalidObjectState", "is archived"),
         (409, "BlobArchived", "is archived"),
         (403, "AccessDenied", "denies access"),
+        (403, "AccessDenied", "/a responds with 403 Forbidden: AccessDenied: No."),
         (409, "OperationAborted", "object store failed"),
     ] {
         let (config, _) = serve(Service { any: Some((status, code)), ..GOOD });

@@ -83,7 +83,12 @@ impl Examination {
         if self.fails_by_size(&controls).await {
             return Verdict::StoreFails;
         }
-        tracing::warn!(object = self.key, reason, "reads of an object keep failing while others are served");
+        tracing::warn!(
+            object = self.key,
+            reason,
+            "reads of an object keep failing while others are served; treating it as unreadable: check the object \
+             store's disks and the object's permissions"
+        );
         Verdict::Unreadable
     }
 

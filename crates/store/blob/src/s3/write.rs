@@ -115,7 +115,7 @@ fn write_error(key: &str, status: StatusCode, text: &str) -> BlobError {
 }
 
 /// The readable part of an XML error: its code and message, and any text after the document.
-fn error_text(text: &str) -> String {
+pub(crate) fn error_text(text: &str) -> String {
     let mut message = match (element_text(text, "Code"), element_text(text, "Message")) {
         (Some(code), Some(message)) => format!("{code}: {message}"),
         (Some(code), None) => code.to_owned(),
