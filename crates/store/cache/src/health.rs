@@ -107,7 +107,10 @@ impl Health {
         let mut state = self.state.lock();
         state.rejected = Some((purpose, line(error)));
         if state.mark_logged(Cause::Rejection(purpose)) {
-            tracing::warn!(%error, ?purpose, "{} refuses requests, those of other kinds are still made", self.server);
+            tracing::warn!(
+                %error, ?purpose,
+                "{} rejects cache requests of this kind; queries may be slower", self.server
+            );
         }
     }
 

@@ -47,7 +47,11 @@ impl Shared {
         let errors = outcomes.chain([self.files.remove_temporary()]).filter_map(Result::err);
         let errors = errors.filter(|error| error.kind() != io::ErrorKind::NotFound);
         if let Some(error) = errors.inspect(|_| self.counters.failed()).last() {
-            tracing::warn!(%error, "some files of the disk cache cannot be read or removed");
+            tracing::warn!(
+                %error,
+                "some files of the disk cache cannot be read or removed, so it may exceed its size; check the disk \
+                 and the permissions of cache.disk.directory"
+            );
         }
         now
     }

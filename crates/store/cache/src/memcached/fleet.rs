@@ -96,7 +96,11 @@ impl Fleet {
             if let Some(error) = &failure {
                 self.counters.connect_failed();
                 if previous.is_none() {
-                    tracing::warn!(%error, "the memcached servers cannot be looked up, retrying");
+                    tracing::warn!(
+                        %error,
+                        "the DNS lookup of the memcached servers failed; retrying, and using the last known servers, \
+                         if any"
+                    );
                 }
             }
             // The servers may be starting at the same time as this process.
