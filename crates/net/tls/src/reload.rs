@@ -249,7 +249,10 @@ impl<T: Send + Sync + 'static> Watcher<T> {
                 sender.send_replace(value);
                 tracing::info!(setting = self.sources[0].setting(), "reloaded");
             }
-            Err(error) => tracing::error!(%error, "not reloaded, the last good version stays in use"),
+            Err(error) => tracing::error!(
+                %error,
+                "TLS certificates or keys not reloaded; the last good version stays in use"
+            ),
         }
     }
 
