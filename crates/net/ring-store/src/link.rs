@@ -91,7 +91,11 @@ impl Link {
         // Twice the timeout allows for one endpoint that does not respond.
         let flushed = timeout(request_timeout(self.period) * 2, flush).await;
         if let Err(error) = flushed.unwrap_or_else(|_| Err(StoreError::new("timed out"))) {
-            tracing::warn!(store = self.store.name(), %error, "the ring's store was not told that this process left");
+            tracing::warn!(
+                store = self.store.name(), %error,
+                "cannot record this process's shutdown in the ring's key-value store; others may see it as unhealthy \
+                 instead"
+            );
         }
     }
 
@@ -128,7 +132,11 @@ impl Link {
             };
             self.state.lock().requests.failures += 1;
             if !matches!(self.reading.send_replace(Reading::Failed(error.clone())), Reading::Failed(_)) {
-                tracing::warn!(store = self.store.name(), %error, "the ring's store cannot be read, retrying");
+                tracing::warn!(
+                    store = self.store.name(), %error,
+                    "the ring's key-value store cannot be read; retrying, and this process learns of no ring changes \
+                     from it meanwhile"
+                );
             }
             // A listing alone is no success, since the watch may fail each time.
             if self.heard() > started + self.period {
@@ -226,7 +234,11 @@ impl Link {
         state.requests.failures += u64::from(outcome.is_err());
         let store = self.store.name();
         match (std::mem::replace(&mut state.write_error, outcome.clone().err()), outcome) {
-            (None, Err(error)) => tracing::warn!(store, %error, "the ring's store cannot be written, retrying"),
+            (None, Err(error)) => tracing::warn!(
+                store, %error,
+                "the ring's key-value store cannot be written; retrying, and others may miss this process's \
+                 heartbeats meanwhile"
+            ),
             (Some(_), Ok(())) => tracing::info!(store, "writes to the ring's store no longer fail"),
             _ => {}
         }
