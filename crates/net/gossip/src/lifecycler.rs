@@ -84,8 +84,11 @@ impl Lifecycler {
             record.wal_position = previous.wal_position;
             record.lost = LostLog::on_return(previous, config.writer.as_ref());
             if record.lost != previous.lost {
-                tracing::warn!(id = %config.id, "is back without the log it had; until the other ingesters have flushed, \
-                    queries need all of them");
+                tracing::warn!(
+                    id = %config.id,
+                    "the ingester restarted without its WAL; until the other ingesters have flushed, queries need all \
+                     of them"
+                );
                 if previous.is_restored() {
                     record.lose_rows(gossip.now_ms());
                 } else if let (Some(lost), Some(roster)) = (&mut record.lost, &config.roster)
@@ -142,7 +145,10 @@ impl Lifecycler {
         let mut listing = self.registration.listing.lock();
         listing.is_waiting = needs_record && !listing.is_listed;
         if listing.is_waiting {
-            tracing::warn!("the ingester takes no writes until its ring record is in the bucket");
+            tracing::warn!(
+                "the ingester stays PENDING and takes no writes until its ring record is in the bucket; if this \
+                 lasts, check the object store"
+            );
             // Pushes would count it as a failed replica for as long as it has a place.
             self.change(|record, _| record.registered_ms = 0);
         } else {
@@ -254,7 +260,10 @@ impl Lifecycler {
             let _ = heartbeat_task.await;
         }
         if self.registration.shares_loss_with_absent() {
-            tracing::warn!("stays in the ring, since an absent ingester may have the last copies of rows that it lost");
+            tracing::warn!(
+                "this ingester stays in the ring after it stops, because it lost lines whose last copies may be on an \
+                 ingester that is down; start that one with its WAL"
+            );
             self.stay_registered_on_leave();
         }
         self.registration.record.lock().holds_nothing =

@@ -118,7 +118,11 @@ impl SharedState {
     pub(crate) fn receive(&self, bytes: &[u8], is_join: bool) -> Option<Sender> {
         let decoded = skald_ring::decode_message(bytes).inspect_err(|error| {
             self.invalid_messages.fetch_add(1, Ordering::Relaxed);
-            tracing::warn!(%error, bytes = bytes.len(), "dropped a gossip message");
+            tracing::warn!(
+                %error, bytes = bytes.len(),
+                "dropped a gossip message that cannot be decoded; if this repeats, check what else sends to \
+                 memberlist.bind_port"
+            );
         });
         let (sender, theirs) = decoded.ok()?;
         if let Sender::Of(Some(cluster)) = sender {
@@ -144,8 +148,11 @@ impl SharedState {
             Some(own) if own == cluster => {}
             Some(own) => {
                 if self.foreign_messages.fetch_add(1, Ordering::Relaxed) == 0 {
-                    tracing::warn!(%own, other = %cluster, "drops the gossip of a cluster with another bucket; give \
-                        each cluster its own memberlist.cluster_label");
+                    tracing::warn!(
+                        %own, other = %cluster,
+                        "dropping gossip from a cluster with another bucket; give each cluster its own \
+                         memberlist.cluster_label"
+                    );
                 }
             }
         }
@@ -167,7 +174,7 @@ impl SharedState {
             Some(before) if before == cluster => return false,
             Some(before) => {
                 tracing::error!(bucket = %cluster, members = %before, "memberlist.join_members and storage_config \
-                    belong to different clusters; this process follows its bucket");
+                    belong to different clusters; this process ignores those members: correct one of the two settings");
                 // This process's own records return with their next heartbeats.
                 let mut empty = Rings::new();
                 empty.set_awaits_restore(true);

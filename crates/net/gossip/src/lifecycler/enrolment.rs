@@ -58,7 +58,10 @@ impl Enrolment {
             keeper.write(last.as_ref()).await.ok()
         };
         if timeout(BUCKET_WAIT, last_change).await.ok().flatten().is_none() {
-            tracing::warn!("the ring record in the bucket is out of date; a cold start may wait for this ingester");
+            tracing::warn!(
+                "cannot update the ingester's ring record in the bucket at shutdown; after a restart of the whole \
+                 cluster, queries may need this ingester"
+            );
         }
     }
 }
@@ -93,7 +96,11 @@ impl Keeper {
             if written.as_ref() != Some(&goal) || Instant::now() >= check_at {
                 let outcome = self.write(goal.0.as_ref()).await;
                 if let (Err(error), false) = (&outcome, is_failing) {
-                    tracing::warn!(%error, "the ring record cannot be stored in the bucket yet");
+                    tracing::warn!(
+                        %error,
+                        "cannot store the ingester's ring record in the bucket; retrying, and a new ingester takes no \
+                         writes until then"
+                    );
                 }
                 is_failing = outcome.is_err();
                 if !is_failing {

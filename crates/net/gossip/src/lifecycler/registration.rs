@@ -105,7 +105,10 @@ impl Registration {
             return;
         }
         if let Err(error) = self.gossip.update(&self.config.ring, record.clone()) {
-            tracing::error!(%error, id = %record.id, "the instance's ring record was not written");
+            tracing::error!(
+                %error, id = %record.id,
+                "cannot publish this instance's ring record; other members miss its heartbeat and state"
+            );
         }
     }
 
@@ -142,11 +145,18 @@ impl Registration {
         let previous = snapshot.get(&self.config.ring, &self.config.id).map(|r| &*r.instance);
         if let Some(previous) = previous.filter(|k| k.addr != self.config.addr && k.state != State::Left) {
             let (id, ring) = (&self.config.id, &self.config.ring);
-            tracing::error!(%id, %ring, other = %previous.addr, "another process lives under this instance's id");
+            tracing::error!(
+                %id, %ring, other = %previous.addr,
+                "the ring lists this instance ID at another address; if both processes run, give each its own \
+                 common.ring.instance_id"
+            );
         }
         let forgotten = previous.is_some_and(|previous| previous.forgotten && previous.state == State::Left);
         if forgotten {
-            tracing::warn!(id = %self.config.id, ring = %self.config.ring, "was forgotten while alive, registers again");
+            tracing::warn!(
+                id = %self.config.id, ring = %self.config.ring,
+                "this instance was forgotten from the ring while it was running; registering again"
+            );
         }
         self.write(|record, now_ms| {
             if forgotten && record.registered_ms != 0 {
@@ -159,7 +169,10 @@ impl Registration {
         let snapshot = self.gossip.snapshot();
         for id in auto_forget(&snapshot, &self.config.ring, self.gossip.now_ms(), rule) {
             if id != self.config.id && self.gossip.forget(&self.config.ring, &id) {
-                tracing::warn!(%id, ring = %self.config.ring, silent_for = ?rule.silent_for, "forgot a silent instance");
+                tracing::warn!(
+                    %id, ring = %self.config.ring, silent_for = ?rule.silent_for,
+                    "removed an instance from the ring (auto-forget), because its heartbeats have stopped"
+                );
             }
         }
     }

@@ -23,6 +23,10 @@ pub(super) async fn set(config: &LifecyclerConfig, is_unlisted: bool) {
     if let Err(error) = blocking(change).await.expect("file I/O does not panic")
         && error.kind() != ErrorKind::NotFound
     {
-        tracing::warn!(%error, "cannot note on the volume whether the bucket has the ring record");
+        tracing::warn!(
+            %error,
+            "cannot update the file `unlisted`, which says whether the bucket has this ingester's ring record; check \
+             the WAL disk"
+        );
     }
 }

@@ -63,7 +63,10 @@ impl Background {
             }
             match node.replace_list().await {
                 Ok(()) => _ = node.shared.restarts.fetch_add(1, Relaxed),
-                Err(error) => tracing::error!(%error, "gossip cannot be restarted"),
+                Err(error) => tracing::error!(
+                    %error,
+                    "cannot restart memberlist gossip; if the ring is out of date, restart this process"
+                ),
             }
             has_dead_since = None;
             sleep(interval * CHECKS_SKIPPED).await;
@@ -98,7 +101,8 @@ impl Background {
                 let port = self.node.list().advertise_address().port();
                 tracing::warn!(
                     port,
-                    "members answer over TCP and not over UDP: gossip goes over TCP, which costs more"
+                    "members answer over TCP and not over UDP: gossip goes over TCP, which costs more; allow UDP on \
+                     memberlist.bind_port"
                 );
             }
         }

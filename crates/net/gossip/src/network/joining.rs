@@ -73,7 +73,7 @@ impl Joiner<'_> {
                     peers.extend(addrs);
                 }
                 Err(error) if unresolved.insert(member.clone()) => {
-                    tracing::warn!(%member, %error, "join member does not resolve, it is tried again");
+                    tracing::warn!(%member, %error, "an address in memberlist.join_members does not resolve; retrying");
                 }
                 Err(error) => tracing::debug!(%member, %error, "join member does not resolve"),
             }

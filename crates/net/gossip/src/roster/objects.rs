@@ -68,7 +68,11 @@ impl BucketObjects {
         }
         let bytes = self.catalog.bytes_or_empty(&key).await?.ok_or_else(|| BlobError::NotFound { key: key.clone() })?;
         let record = Instance::decode_stored(&bytes).unwrap_or_else(|| {
-            tracing::warn!(key, "a stored ring record is unreadable; its ingester goes by the name of its log");
+            tracing::warn!(
+                key,
+                "an ingester's ring record in the bucket is unreadable; the ring lists that ingester under the writer \
+                 ID in this key"
+            );
             let unknown = Instance::new(INGESTER_RING, writer.as_str(), "");
             // Without its token it has no place for writes, and its zone may be any.
             Instance { writer: Some(writer.clone()), zone: stamp.to_string(), stamp, ..unknown }
