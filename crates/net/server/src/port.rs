@@ -185,7 +185,10 @@ async fn accept(
                 };
             }
             Err(error) => {
-                tracing::warn!(%error, "cannot accept a connection");
+                tracing::warn!(
+                    %error,
+                    "cannot accept a connection; retrying: if there are too many open files, raise ulimit -n"
+                );
                 tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             }
         }

@@ -108,7 +108,7 @@ impl Server {
         let (addresses, warnings) = Addresses::listening(&parts.config).map_err(ServerError::Address)?;
         let tls = Tls::load(&parts.config, &parts.metrics).await?;
         for warning in warnings.into_iter().chain(tls.warnings()) {
-            tracing::warn!(%warning, "configuration");
+            tracing::warn!(%warning, "configuration warning");
         }
         let logins =
             Logins::start(&parts.config.auth, &parts.metrics, tls.reloader(), parts.lifecycle.shutdown_token());
@@ -242,7 +242,10 @@ impl Server {
         let ports = [&self.http, &self.grpc].into_iter().chain(optional);
         let closing: Vec<_> = ports.map(|port| port.close(timeout)).collect();
         if futures::future::join_all(closing).await.contains(&false) {
-            tracing::warn!(after = ?timeout, "requests were cut off, see server.graceful_shutdown_timeout");
+            tracing::warn!(
+                after = ?timeout,
+                "requests were cut off at shutdown; raise server.graceful_shutdown_timeout to let them finish"
+            );
         }
     }
 }

@@ -78,7 +78,9 @@ impl Tls {
         let mut warnings = Vec::new();
         for (name, port) in [("HTTP", &self.http), ("gRPC", &self.grpc)] {
             if let Some(end) = port.as_ref().and_then(ServerTls::expiry).filter(|end| *end < jiff::Timestamp::now()) {
-                warnings.push(format!("the certificate of the {name} port has expired at {end}"));
+                warnings.push(format!(
+                    "the certificate of the {name} port has expired at {end}; clients reject it until it is renewed"
+                ));
             }
         }
         if let (Some(cluster), Some(grpc)) = (&self.cluster, &self.grpc) {

@@ -120,12 +120,19 @@ impl Source {
                 return None;
             }
             if text.as_deref().is_ok_and(is_blank) {
-                tracing::warn!(setting = self.setting, "the file is empty, and admits nobody");
+                tracing::warn!(
+                    setting = self.setting,
+                    "the file of users or keys is empty; all logins that depend on it are rejected"
+                );
                 parse = |_| Ok(T::default());
             }
         }
         let content = self.parse(text, parse).await;
-        content.inspect_err(|error| tracing::error!(error, "not reloaded, what was read before goes on holding")).ok()
+        content
+            .inspect_err(|error| {
+                tracing::error!(error, "cannot reload the users or keys; keeping the previous version")
+            })
+            .ok()
     }
 
     async fn parse<T: Send + 'static>(&mut self, text: Result<String, String>, parse: Parse<T>) -> Result<T, String> {

@@ -52,7 +52,11 @@ impl Addresses {
         let has_no_match = !names.is_empty() && !machine.addresses_of(names).any(is_usable);
         if has_no_match && config.common.instance_addr.is_empty() && !config.is_standalone() {
             let (names, address) = (names.join(","), addresses.grpc);
-            tracing::warn!(names, %address, "no interface of common.instance_interface_names has an address for others");
+            tracing::warn!(
+                names, %address,
+                "no interface of common.instance_interface_names has a usable address; advertising this address \
+                 instead: set common.instance_addr if it is wrong"
+            );
         }
         Ok(addresses)
     }

@@ -205,7 +205,10 @@ impl Lifecycle {
                     _ = interrupt.recv() => "SIGINT",
                 };
                 if lifecycle.is_stopping() {
-                    tracing::warn!(signal = name, "second signal, leaving without draining");
+                    tracing::warn!(
+                        signal = name,
+                        "received a second signal; exiting at once, without finishing requests or flushes"
+                    );
                     std::process::exit(130);
                 }
                 tracing::info!(signal = name, "stopping, send the signal again to leave at once");

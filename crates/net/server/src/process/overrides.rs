@@ -31,7 +31,7 @@ pub struct Overrides {
 #[derive(Debug, thiserror::Error)]
 pub enum OverridesError {
     /// The file cannot be read.
-    #[error("{file}: {error}")]
+    #[error("cannot read the overrides file {file}: {error}")]
     Read {
         /// Path of the file.
         file: String,
@@ -83,7 +83,10 @@ impl Overrides {
                 _ = ticks.tick() => {}
             }
             if let Err(error) = self.reload().await {
-                tracing::error!(%error, "overrides not reloaded, the limits from before go on holding");
+                tracing::error!(
+                    %error,
+                    "runtime overrides not reloaded; the previous limits stay in effect until the file is corrected"
+                );
             }
         }
     }
@@ -124,7 +127,7 @@ impl Overrides {
         });
         let (tenants, warnings) = parsed.await.map_err(|error| unreadable(error.into()))??;
         for warning in warnings {
-            tracing::warn!(%warning, "overrides");
+            tracing::warn!(%warning, "warning about the runtime overrides");
         }
         tracing::info!(file = name, tenants, "overrides loaded");
         Ok(true)

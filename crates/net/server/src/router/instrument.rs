@@ -109,7 +109,7 @@ fn route_name(path: &str, prefix: &str) -> String {
 pub(crate) fn on_panic(panic: Box<dyn Any + Send>) -> Response {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
-    tracing::error!(panic = query_text(text), "request panicked");
+    tracing::error!(panic = query_text(text), "request panicked, and fails with 500; this is a bug, please report it");
     ApiError::query(StatusCode::INTERNAL_SERVER_ERROR, "internal error").into_response()
 }
 

@@ -88,7 +88,10 @@ impl Handshakes {
         if last_warning.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
             *last_warning = Some(Instant::now());
             drop(last_warning);
-            tracing::warn!(port = self.port, %peer, %error, "TLS handshake failed");
+            tracing::warn!(
+                port = self.port, %peer, %error,
+                "TLS handshake failed; closing the connection: check the client's TLS settings and certificates"
+            );
         }
         None
     }

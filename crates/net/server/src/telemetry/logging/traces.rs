@@ -53,7 +53,7 @@ impl Traces {
     /// Sends the remaining spans and stops the export. Blocks.
     pub(super) fn shutdown(&self) {
         if let Err(error) = self.0.shutdown_with_timeout(SHUTDOWN_TIMEOUT) {
-            tracing::warn!(%error, "the last traces were not exported");
+            tracing::warn!(%error, "cannot export the last traces at shutdown; they are lost");
         }
     }
 }
