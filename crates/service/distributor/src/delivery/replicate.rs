@@ -222,7 +222,10 @@ impl Replicator {
     pub(crate) async fn drain(&self, bound: Duration) {
         let all = Arc::clone(&self.budget).acquire_many_owned(BACKGROUND_BYTES_MAX as u32);
         if tokio::time::timeout(bound, all).await.is_err() {
-            tracing::warn!("stopped with calls to ingesters still under way");
+            tracing::warn!(
+                "the distributor is shutting down with writes to ingesters still in flight; some lines may have fewer \
+                 replicas"
+            );
         }
     }
 }

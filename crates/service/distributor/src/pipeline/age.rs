@@ -63,7 +63,11 @@ impl State {
         let was_trusted = self.verdict.is_none_or(|(_, earlier)| earlier.is_none());
         if earlier.is_some() && was_trusted {
             let seconds = (now.as_millis() - trusted.as_millis()) / 1000;
-            tracing::warn!(seconds, "the clock has jumped ahead; the age of lines is judged by the time before");
+            tracing::warn!(
+                seconds,
+                "this distributor's clock has jumped ahead or is ahead of other clocks; using the earlier time to \
+                 reject old lines: check the node's time synchronisation"
+            );
         }
         self.verdict = Some((now, earlier));
         earlier

@@ -150,7 +150,11 @@ impl Port {
                 // Health checks end like this.
                 Err(error) if error.kind() == io::ErrorKind::ConnectionReset => return None,
                 Err(error) => {
-                    self.listener.warn("proxy_protocol", 0, &format!("the connection of {peer} is closed: {error}"));
+                    self.listener.warn(
+                        "proxy_protocol",
+                        0,
+                        &format!("closing the connection of {peer}: cannot read its PROXY header: {error}"),
+                    );
                     return None;
                 }
             }
