@@ -78,7 +78,7 @@ enum StepError {
     Wal(#[from] WalError),
     #[error("cannot encode a memtable: {0}")]
     Encode(#[from] EncodeError),
-    #[error("a row alone is larger than an object may be")]
+    #[error("a single line exceeds the maximum size of an object")]
     Indivisible,
     #[error(transparent)]
     Catalog(#[from] CatalogError),
@@ -120,7 +120,11 @@ impl Flusher {
                 Err(StepError::Catalog(error @ CatalogError::ForeignVolume { .. }))
                     if self.integrity.check() != Check::Passed =>
                 {
-                    tracing::error!(%error, "stops without flushing the write-ahead log of another cluster");
+                    tracing::error!(
+                        %error,
+                        "shutting down: the WAL belongs to another cluster, and will not be flushed; check \
+                         ingester.wal.dir and storage_config"
+                    );
                     self.integrity.set_check(Check::Failed);
                     self.terminate.cancel();
                     return;
@@ -193,7 +197,10 @@ impl Flusher {
     async fn back_off(&self, error: &StepError, backoff: &mut Backoff) {
         let longest = if self.integrity.serves_reads() { BACKOFF_MAX } else { BACKOFF_MAX_WITHOUT_READS };
         let delay = backoff.next_delay().min(longest);
-        tracing::warn!(%error, retry_in = ?delay, "cannot flush yet");
+        tracing::warn!(
+            %error, retry_in = ?delay,
+            "cannot flush to the object store; retrying, and the lines stay in the WAL"
+        );
         self.tables.notify_changed();
         tokio::select! {
             () = self.stop.cancelled() => {}

@@ -161,7 +161,10 @@ impl FlushFile {
             && let Err(error) = disk.remove(path)
         {
             // The next startup removes leftover files.
-            tracing::warn!(%error, file = %path.display(), "cannot remove an encoded memtable");
+            tracing::warn!(
+                %error, file = %path.display(),
+                "cannot remove a temporary flush file; it takes space on the WAL disk until the next start"
+            );
         }
     }
 

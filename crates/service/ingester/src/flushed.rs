@@ -191,8 +191,8 @@ impl Flushed {
         };
         tracing::warn!(
             object = keys::log_key(&position.writer, position.seq),
-            "the write-ahead log is short of room, and drops a flushed file before its check; enlarge the volume if the \
-             object store may lose its last writes"
+            "the WAL disk is short of space; deleting the local copy of a flushed object early: enlarge the disk if \
+             the object store may lose its last writes"
         );
         self.remove_released().await;
         true

@@ -46,8 +46,13 @@ impl State {
     /// The reason not to serve reads.
     fn refusal(&self) -> Option<String> {
         match self.check {
-            Check::Pending => Some("the ingester could not yet check its volume against the bucket".to_owned()),
-            Check::Failed => Some("the ingester's volume belongs to another cluster".to_owned()),
+            Check::Pending => Some(
+                "the ingester could not yet check its WAL against the bucket, and serves no queries until it can"
+                    .to_owned(),
+            ),
+            Check::Failed => Some(
+                "the ingester's WAL belongs to another cluster; check ingester.wal.dir and storage_config".to_owned(),
+            ),
             _ if self.lacks_rows => Some("the ingester is restoring lines that the object store has lost".to_owned()),
             // Once the record is stored, the gateways fail only the queries that need the rows.
             Check::Trusted | Check::Passed => {
@@ -117,13 +122,17 @@ impl Integrity {
             self.lifecycler.report_lost_log();
         }
         let subject = LossSubject::Wal { writer: last.writer, part: format!("after object {}", last.seq) };
-        let cause = "the volume was rolled back, copied or replaced: lines that it had not flushed remain only on other replicas";
+        let cause = "the WAL disk was rolled back, copied or replaced: lines that it had not flushed remain only on \
+                     other replicas";
         let state = if self.has_replicas { LossState::Suspected } else { LossState::GivenUp };
         self.add(subject, cause, state, vec![Extent::UNKNOWN]);
     }
 
     fn add(&self, subject: LossSubject, cause: &str, state: LossState, extents: Vec<Extent>) {
-        tracing::error!(%subject, state = state.name(), "{cause}");
+        tracing::error!(
+            %subject, state = state.name(),
+            "WAL data may be lost: {cause}; `skaldctl bucket verify` shows the state of the loss"
+        );
         let record = LossRecord::new(subject, cause, state, extents, Timestamp(self.clock.now_ns()));
         self.state.send_modify(|state| {
             if state.unreported.iter().all(|known| known.subject != record.subject) {

@@ -81,7 +81,11 @@ fn replay_file(
         let push = ReplayedPush::decode(record, location);
         for error in &push.errors {
             malformed.push(Summary { tenant: push.tenant.clone(), from: Timestamp::MIN, through: Timestamp::MAX });
-            tracing::error!(%error, tenant = %push.tenant, "a batch in the write-ahead log cannot be read");
+            tracing::error!(
+                %error, tenant = %push.tenant,
+                "cannot decode a batch of lines during WAL replay; skipping it, so its lines remain only on other \
+                 replicas, if any"
+            );
         }
         on_push(&push);
         if let Some(memtable) = memtable {

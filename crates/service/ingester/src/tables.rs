@@ -333,7 +333,10 @@ impl Owner for TableOwner {
             // An ingester that owns no frames never flushes, but its files must be released too.
             match self.dir.record_empty(rotated.active_from) {
                 Ok(()) => self.carried.clear(),
-                Err(error) => tracing::warn!(%error, "cannot end an empty memtable yet"),
+                Err(error) => tracing::warn!(
+                    %error,
+                    "cannot update the WAL's manifest; old WAL files stay on the disk until a retry succeeds"
+                ),
             }
         }
     }

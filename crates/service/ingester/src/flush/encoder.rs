@@ -118,7 +118,11 @@ impl Flusher {
         let inputs = encoding.encode_ahead(inputs, threads)?;
         match FlushFile::write(&*self.disk, &self.flush_dir, id, &encoding, inputs) {
             Err(EncodeError::Io(error)) if is_next(&self.tables, frozen) => {
-                tracing::warn!(%error, seq = entry.seq, "the disk takes no encoded memtable, memory does");
+                tracing::warn!(
+                    %error, seq = entry.seq,
+                    "cannot write a flush file to the WAL disk; flushing from memory instead: check the disk's free \
+                     space"
+                );
                 self.metrics.flushes_from_memory.inc();
                 FlushFile::in_memory(id, &encoding, self.sections.flush_inputs(memtable))
             }

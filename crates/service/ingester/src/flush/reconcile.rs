@@ -66,7 +66,7 @@ impl Flusher {
         for Gap { writer, seqs } in correction.gaps.iter().filter(|gap| !self.flushed.makes_up_for(gap)).cloned() {
             let subject = LossSubject::Gap { writer, seqs };
             let cause = "the bucket was put back to a state before these flushes";
-            tracing::error!(%subject, "a gap in the log: {cause}");
+            tracing::error!(%subject, "flushed objects are missing, and queries omit their lines: {cause}");
             let now = Timestamp(self.clock.now_ns());
             self.report(&LossRecord::new(subject, cause, LossState::GivenUp, vec![Extent::UNKNOWN], now)).await?;
         }
@@ -110,7 +110,10 @@ impl Flusher {
     ) -> Result<(), WalError> {
         let _numbering = self.tables.numbering.lock().await;
         let writer = volume::new_writer(&self.lifecycler.record().id, &self.entropy);
-        tracing::warn!(%writer, "{reason}; unflushed rows go to a new log");
+        tracing::warn!(
+            %writer,
+            "{reason}; the ingester continues, and flushes its remaining lines under a new writer ID"
+        );
         let this = self.clone();
         blocking(move || this.renumber(writer, former)).await.expect("renumbering does not panic")?;
         self.metrics.new_logs.inc();

@@ -154,7 +154,11 @@ async fn call(client: &dyn IngesterApi, question: &Question) -> Result<Confirmat
 async fn replace_owners(replication: Arc<Replication>, write_path: Arc<dyn WritePath>, frames: Vec<StandbyFrame>) {
     tracing::info!(frames = frames.len(), "takes over frames whose owner is gone or late");
     if let Err(error) = take_over(&replication, &*write_path, frames).await {
-        tracing::warn!(%error, "cannot take frames over yet");
+        tracing::warn!(
+            %error,
+            "cannot take over the flush of lines from a missing or late replica; retrying, and the lines stay in the \
+             WAL"
+        );
         sleep(TAKEOVER_RETRY).await;
     }
 }

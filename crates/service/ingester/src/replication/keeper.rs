@@ -160,7 +160,11 @@ impl Replication {
     /// Stores the coverage and releases the files that nothing needs, ahead of the loop.
     pub(crate) async fn settle(self: &Arc<Self>) {
         if let Err(error) = settle_files(self).await {
-            tracing::warn!(%error, "cannot release kept files");
+            tracing::warn!(
+                %error,
+                "cannot release WAL files that were kept after their flush; they take space on the WAL disk until a \
+                 retry succeeds"
+            );
         }
     }
 }

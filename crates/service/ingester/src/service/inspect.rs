@@ -69,10 +69,14 @@ impl Accepted {
         };
         let accepted = Self { volume, is_confirmed: false, evidence };
         let Some(objection) = cluster.and_then(|cluster| accepted.objection(&cluster, settings)) else {
-            tracing::warn!(error = failure, "the volume is checked when the bucket is back, and not flushed before");
+            tracing::warn!(
+                error = failure,
+                "cannot verify the WAL against the object store; the ingester starts, but flushes nothing until that \
+                 succeeds"
+            );
             return Ok(accepted);
         };
-        Err(ForeignVolume { dir, reason: format!("{objection}, and the bucket cannot be asked ({failure})") })
+        Err(ForeignVolume { dir, reason: format!("{objection}, and the check against the bucket failed ({failure})") })
     }
 
     /// The reason not to use a volume of `cluster` while the bucket is away. The ring outweighs the bucket's address,
@@ -82,7 +86,7 @@ impl Accepted {
             return Some(format!("it was written with memberlist.cluster_label {:?}", cluster.label));
         }
         if let Some(is_known) = self.has_the_rings_log() {
-            return (!is_known).then(|| "the ring knows this instance with another log".to_owned());
+            return (!is_known).then(|| "the ring lists this instance with another WAL".to_owned());
         }
         if let Some(members) = self.evidence.members {
             let own = ClusterTag(cluster.id);
@@ -91,7 +95,7 @@ impl Accepted {
         match &self.evidence.origin {
             Some(origin) if origin.bucket == settings.origin.bucket => None,
             Some(origin) => Some(format!("it was last used with the bucket {:?}", origin.bucket)),
-            None => Some("neither the volume nor the ring says which bucket it was used with".to_owned()),
+            None => Some("neither the WAL nor the ring says which bucket it was used with".to_owned()),
         }
     }
 

@@ -133,8 +133,17 @@ impl Ingester {
         let full = self.shared.settings.is_full(space);
         if full != self.shared.disk_full.swap(full, Relaxed) {
             match full {
-                true => tracing::error!(space.used, space.free_bytes, "the disk is nearly full, pushes are refused"),
-                false => tracing::info!(space.used, space.free_bytes, "the disk has room again, pushes are taken"),
+                true => tracing::error!(
+                    used_percent = (space.used * 100.0) as u64,
+                    space.free_bytes,
+                    "the WAL disk is nearly full (ingester.wal.disk_full_threshold); this ingester rejects pushes \
+                     until you free space or enlarge the disk"
+                ),
+                false => tracing::info!(
+                    used_percent = (space.used * 100.0) as u64,
+                    space.free_bytes,
+                    "the WAL disk has room again; accepting pushes"
+                ),
             }
         }
     }

@@ -89,7 +89,7 @@ impl Ingester {
             match timeout(wait, &mut flushing).await {
                 Ok(flushed) => return flushed,
                 Err(_) if self.shared.metrics.flushes.get() > commits => {}
-                Err(_) => return Err(RpcError::Deadline(format!("no commit within {wait:?}"))),
+                Err(_) => return Err(RpcError::Deadline(format!("no flush succeeded within {wait:?}"))),
             }
         }
     }
@@ -126,7 +126,8 @@ impl Ingester {
                 flushed = false;
                 tracing::error!(
                     %error,
-                    "stops before everything is flushed; the write-ahead log keeps the rest for the next start"
+                    "the ingester stops before everything is flushed; start it again with the same WAL disk to flush \
+                     the rest"
                 );
             }
         }
@@ -144,7 +145,11 @@ impl Ingester {
         if flushed && options.flush == FinalFlush::All {
             self.lifecycler.leaving(end.seq);
             if end.seq > 0 && timeout(wait, gateways::wait_until_seen(&self.gateways, &end)).await.is_err() {
-                tracing::warn!(seq = end.seq, "stops before an index gateway has confirmed the last flush");
+                tracing::warn!(
+                    seq = end.seq,
+                    "the ingester stops before an index gateway has confirmed its last flush; the lines are safe in \
+                     the object store"
+                );
             }
         }
         self.lifecycler.leave(end.seq).await;
@@ -164,7 +169,7 @@ impl Ingester {
             && let Some(file) = self.tokens_file.clone()
             && let Err(error) = blocking(move || std::fs::remove_file(file)).await.expect("file I/O does not panic")
         {
-            tracing::warn!(%error, "cannot remove the token file");
+            tracing::warn!(%error, "cannot remove the ring token file; the next start may reuse its token");
         }
         if flushed && self.is_prepared() {
             // The marker applied to this shutdown only.

@@ -281,11 +281,11 @@ async fn compare_with_ring(flusher: &Arc<Flusher>, accepted: &Accepted, recovere
             let gossiped = flusher.gossip.snapshot().watermarks().get(&last.writer);
             let mut former = volume.former.clone();
             former.push((last.writer, last.seq.max(record.last_seq).max(gossiped)));
-            return flusher.begin_new_log(former, "the volume is older than the ring's record of it").await;
+            return flusher.begin_new_log(former, "the WAL is older than the ring's record of it").await;
         }
     }
     if accepted.is_confirmed && !is_writer_of(&volume.writer, &record.id) {
-        flusher.begin_new_log(volume.logs(), "the volume was copied or moved from another instance").await?;
+        flusher.begin_new_log(volume.logs(), "the WAL was copied or moved from another ingester").await?;
     }
     Ok(())
 }
@@ -295,7 +295,8 @@ async fn compare_origin(flusher: &Flusher, accepted: &Accepted, origin: Origin) 
     if accepted.is_copy(&origin) {
         // The original may have taken rows after the last position that the ring or the bucket has.
         tracing::warn!(
-            "the write-ahead log is a copy; until the other ingesters have flushed, queries need all of them"
+            "the WAL is a copy, and may lack recent lines; until the other ingesters have flushed, queries need all \
+             of them"
         );
         flusher.lifecycler.report_lost_rows();
     }
@@ -306,7 +307,11 @@ async fn compare_origin(flusher: &Flusher, accepted: &Accepted, origin: Origin) 
     let dir = flusher.dir.clone();
     // A full disk must not prevent the flush that frees it.
     if let Err(error) = blocking(move || dir.set_origin(&origin)).await.expect("writing the origin does not panic") {
-        tracing::warn!(%error, "the next start may need the bucket to check the volume");
+        tracing::warn!(
+            %error,
+            "cannot record in the WAL directory which bucket it belongs to; the next start may fail if the object \
+             store is unreachable"
+        );
     }
 }
 

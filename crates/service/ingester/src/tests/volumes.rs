@@ -181,9 +181,9 @@ async fn with_foreign_volume() -> World {
 #[tokio::test]
 async fn the_volume_of_another_cluster_stops_the_start_and_stays_untouched() {
     for (rejected, label, keeps_ring, bucket, reason) in [
-        (0, "", false, "", "the volume belongs to cluster"),
+        (0, "", false, "", "the WAL belongs to cluster"),
         (u64::MAX, "b", false, "", "memberlist.cluster_label"),
-        (u64::MAX, "", true, "", "with another log"),
+        (u64::MAX, "", true, "", "with another WAL"),
         (u64::MAX, "", false, "s3 other", "last used with the bucket"),
     ] {
         let origin = Origin { bucket: bucket.to_owned(), created_ms: 1 };
