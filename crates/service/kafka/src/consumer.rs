@@ -57,7 +57,7 @@ pub(crate) fn run(first: BaseConsumer<Context>, shared: &Arc<Shared>, settings: 
     let discovery_interval = properties::discovery_interval(settings);
     let mut outcome = consume_or_fail(first, shared, discovery_interval);
     while let Err(reason) = outcome {
-        shared.errors.warn("fatal", format_args!("replacing the client: {reason}"));
+        shared.errors.warn("fatal", format_args!("the consumer failed, and restarts with a new client: {reason}"));
         *shared.health.lock() = Err(reason);
         shared.metrics.lag.clear();
         let failed = Instant::now();

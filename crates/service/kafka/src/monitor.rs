@@ -193,7 +193,10 @@ impl<'a, C: ConsumerContext> Monitor<'a, C> {
         if let Ok(count @ 1..) = usize::try_from(start - wanted) {
             let PartitionLabels { topic, partition } = labels;
             self.shared.metrics.records(topic, "expired", count);
-            let text = format_args!("{count} records of {topic}-{partition} were deleted before they were read");
+            let text = format_args!(
+                "{count} records of {topic}-{partition} were deleted before they were read, and are lost; raise the \
+                 topic's retention, or add consumers"
+            );
             self.shared.errors.warn(format_args!("expired {topic}"), text);
         }
     }
