@@ -37,7 +37,10 @@ impl Deletions {
     /// Records the failure of `request`, if its `deletion` has failed.
     pub(crate) fn review(&self, request: &DeleteRequest, deletion: &Deletion) {
         let Some(problem) = deletion.problem().filter(|_| deletion.has_failed()) else { return };
-        tracing::error!(tenant = %request.tenant, request_id = request.api_id(), problem, "a delete request has failed");
+        tracing::error!(
+            tenant = %request.tenant, request_id = request.api_id(), problem,
+            "a delete request has failed and stays pending; its lines are not removed from the object store"
+        );
         let mut failures = self.failures.lock();
         failures.insert(request.id(), problem);
         self.failed.set(failures.len() as i64);

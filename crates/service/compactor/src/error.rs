@@ -28,16 +28,16 @@ pub enum CompactError {
     #[error(transparent)]
     Write(#[from] WriteError),
     /// Evaluating which rows to drop failed.
-    #[error("deciding which rows to keep: {0}")]
+    #[error("cannot evaluate which lines retention and delete requests keep: {0}")]
     Query(#[from] skald_logql::QueryError),
     /// The query of a delete request is invalid.
     #[error("delete request: {}", query_text(.0))]
     Deletion(#[from] skald_retention::DeletionError),
     /// There was no memory for compiling delete requests.
-    #[error("delete requests: {0}")]
+    #[error("cannot compile the delete requests: {0}")]
     Job(#[from] skald_server::JobError),
     /// The parts of a merge do not add up, so its output is not committed.
-    #[error("the parts of a merge account for {found} of {expected} rows")]
+    #[error("the parts of a merge account for {found} of {expected} rows, so its output is discarded")]
     Incomplete {
         /// Rows that were written or dropped.
         found: u64,

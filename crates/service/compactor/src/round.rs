@@ -120,7 +120,10 @@ impl Round {
         if let Some(object) = error.unreadable_object()
             && self.blamed.insert(object.to_owned())
         {
-            tracing::warn!(?job, %error, "an object cannot be read");
+            tracing::warn!(
+                ?job, %error,
+                "a compaction job cannot read an object; the compactor will check it for damage, and try to recover it"
+            );
             return Some(object.to_owned());
         }
         // Healing goes on with its next object, unless the bucket is at fault.
@@ -140,7 +143,12 @@ impl Round {
     pub(crate) fn finish(self) -> Result<FoldSummary, CompactError> {
         let mut errors = self.errors.into_iter();
         let first = errors.next();
-        errors.for_each(|error| tracing::warn!(%error, "a further job of the round failed"));
+        errors.for_each(|error| {
+            tracing::warn!(
+                %error,
+                "another job of this compaction cycle failed; it will be retried"
+            )
+        });
         first.map_or(Ok(self.total), Err)
     }
 }

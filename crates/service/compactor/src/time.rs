@@ -277,7 +277,11 @@ impl TrustedClock {
         }
         if now.is_ahead(now.peak) && !before.is_ahead(before.peak) {
             let seconds = (now.peak.as_millis() - now.reading.as_millis()) / 1000;
-            tracing::warn!(seconds, "the clock of the store has gone back, and retention follows it");
+            tracing::warn!(
+                seconds,
+                "the clock of the store has gone back, and retention follows it, so lines expire later; check that \
+                 clock"
+            );
         }
     }
 }

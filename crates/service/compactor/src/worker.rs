@@ -119,7 +119,10 @@ impl Worker {
                 }
                 _ = ticks.tick() => {
                     if let Err(error) = self.round(Scope::Due).await {
-                        tracing::warn!(%error, "a job failed, the next round tries again");
+                        tracing::warn!(
+                            %error,
+                            "a compaction job failed; it will be retried in a later compaction cycle"
+                        );
                     }
                 }
             }

@@ -31,7 +31,7 @@ pub(super) fn bad_request(text: impl Into<String>) -> ApiError {
 
 /// Logs a failure to read or change the catalog, and returns a 500 response.
 pub(super) fn catalog_error(error: CompactError) -> ApiError {
-    tracing::warn!(%error, "the catalog could not be asked or changed");
+    tracing::warn!(%error, "cannot read or update the catalog; the request to the compactor's API fails with 500");
     ApiError::push(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
 }
 

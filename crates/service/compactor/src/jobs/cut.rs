@@ -116,7 +116,10 @@ impl CutJob {
         let is_any_ahead = cutoffs.values().any(|&cutoff| now.is_ahead(cutoff));
         self.ahead_since = is_any_ahead.then(|| self.ahead_since.unwrap_or(elapsed));
         if self.ahead_since.is_some_and(|since| elapsed.saturating_sub(since) >= TrustedTime::HOLD) {
-            tracing::warn!("lifts the cutoffs of retention by size that lie in the future");
+            tracing::warn!(
+                "removing cutoffs of size-based retention that lie in the future, since they hide new lines; check \
+                 the clocks of the object store and the compactors"
+            );
             cutoffs.retain(|_, cutoff| !now.is_ahead(*cutoff));
         }
     }

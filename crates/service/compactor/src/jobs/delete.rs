@@ -105,7 +105,11 @@ impl DeleteJob {
         if context.division.is_leader
             && let Err(error) = ledger::reconcile(context).await
         {
-            tracing::warn!(%error, "the ledger of delete requests could not be updated");
+            tracing::warn!(
+                %error,
+                "cannot update the record of delete requests in the object store; the catalog keeps the requests, and \
+                 the update will be retried"
+            );
         }
         let failed: Vec<_> = context.rules().failed().map(DeleteRequest::id).collect();
         if context.deletions.retain(&failed) {

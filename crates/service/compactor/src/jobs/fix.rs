@@ -76,7 +76,12 @@ impl FixJob {
         for flaw in flaws {
             catalog.fix(&flaw).await?;
             if let Some(record) = flaw.record(Timestamp(context.wall_clock.now_ns())) {
-                tracing::warn!(object = flaw.key, cause = record.cause, "rewrote an object of the catalog");
+                tracing::warn!(
+                    object = flaw.key,
+                    cause = record.cause,
+                    "repaired a missing or corrupt object of the catalog; run `skaldctl bucket verify` to check the \
+                     other objects"
+                );
                 losses.push(record);
             }
         }
@@ -94,7 +99,11 @@ impl FixJob {
         }
         if context.state.try_commit(&recovered, Change::default()).await? {
             let generation = recovered.root().generation;
-            tracing::warn!(generation, "recovered an unreadable root or page from the directories of the objects");
+            tracing::warn!(
+                generation,
+                "a part of the catalog was unreadable, and has been rebuilt from the stored objects; run `skaldctl \
+                 bucket verify` to check them"
+            );
         } else {
             context.state.refresh().await?;
         }

@@ -102,7 +102,11 @@ impl DiskReclaimer {
                 && let Err(error) = Box::pin(job.run(false)).await
             {
                 job.context.metrics.failures.inc();
-                tracing::warn!(%error, "the disk of the store could not be freed");
+                tracing::warn!(
+                    %error,
+                    "cannot free space on the disk of the filesystem store; retrying, and pushes fail if the disk \
+                     fills up"
+                );
             }
             pause = if job.room_bytes < ROOMY_BYTES { POLL_INTERVAL } else { ROOMY_INTERVAL };
         }
@@ -143,8 +147,9 @@ impl ReclaimJob {
             tracing::warn!(
                 used_bytes = after.used_bytes,
                 size_bytes = after.size_bytes,
-                "the disk of the store is nearly full, and nothing more may go: shorten limits_config.retention_period and \
-                 run `skaldctl retention apply`, set compactor.retention_disk_percent, or remove other files"
+                "the disk of the store is nearly full, and retention allows no further deletion: shorten \
+                 limits_config.retention_period and run `skaldctl retention apply`, set \
+                 compactor.retention_disk_percent, or remove other files"
             );
         }
         self.stalled = (!is_freed).then(|| (self.context.clock.now(), after.used_bytes));

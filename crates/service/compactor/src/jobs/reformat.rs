@@ -91,7 +91,11 @@ impl ReformatJob {
         let outcome = context.rewrite_and_commit(inputs.iter().map(Group::single).collect(), change, now).await;
         if let Some(object) = outcome.as_ref().err().and_then(CompactError::unreadable_object) {
             // Healing examines it, and the next steps leave it out.
-            tracing::warn!(object, "an object cannot be rewritten in another format");
+            tracing::warn!(
+                object,
+                "cannot read an object to rewrite it in another segment format; skipping it until the compactor has \
+                 checked it for damage"
+            );
             context.state.suspect(object.to_owned());
             return Ok(Progress { is_lost: true, ..self.survey(times).await? });
         }

@@ -85,7 +85,11 @@ impl ReviewJob {
         for loss in &root.losses {
             if !self.stored.contains_key(&loss.subject) {
                 let rows: Option<u64> = loss.extents.iter().map(|extent| extent.rows).sum();
-                tracing::warn!(subject = %loss.subject, cause = loss.cause, state = loss.state.name(), rows, "loss");
+                tracing::warn!(
+                    subject = %loss.subject, cause = loss.cause, state = loss.state.name(), rows,
+                    "recorded the state of missing or corrupt data; `skaldctl bucket verify` lists the affected \
+                     tenants and times"
+                );
                 context.state.catalog().store_loss(loss).await?;
                 self.stored.insert(loss.subject.clone(), loss.clone());
             }

@@ -100,7 +100,7 @@ impl UsageJob {
             match update(context, &rules, day, objects).await {
                 Ok(seen) => _ = self.seen.insert(day, seen),
                 Err(error) if error.is_not_served() => {
-                    tracing::warn!(%error, "a day of usage stays as it is until its table is served");
+                    tracing::warn!(%error, "cannot read a day's usage table; its update will be retried");
                     postponed.push(day);
                 }
                 Err(error) if error.is_transient() => return Err(error),
@@ -173,7 +173,10 @@ async fn add(table: &mut Table, (day, id): (u32, u64), encoded: Bytes, bytes_max
     let (sum, is_added) = job.await.map_err(|_| CompactError::Stopping)?;
     *table = sum;
     if !is_added {
-        tracing::warn!(object = keys::usage_key(day, id), "a table of usage is unreadable, and stays as it is");
+        tracing::warn!(
+            object = keys::usage_key(day, id),
+            "cannot decode a usage table; leaving it unchanged, and usage reports may lack its counts"
+        );
     }
     Ok(is_added)
 }

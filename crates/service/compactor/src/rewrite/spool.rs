@@ -33,7 +33,10 @@ pub(super) fn prepare(directory: &Path) -> Option<Arc<Path>> {
     match create_and_clean(directory) {
         Ok(()) => Some(directory.into()),
         Err(error) => {
-            tracing::warn!(%error, directory = %directory.display(), "no room for packs on disk, memory holds them");
+            tracing::warn!(
+                %error, directory = %directory.display(),
+                "cannot use the compactor's working directory; buffering compaction output in memory"
+            );
             None
         }
     }
@@ -101,7 +104,10 @@ impl Spool {
                 self.buffer.clear();
             }
             Err(error) => {
-                tracing::warn!(%error, directory = %directory.display(), "the disk takes no pack, memory does");
+                tracing::warn!(
+                    %error, directory = %directory.display(),
+                    "cannot write compaction output to disk; buffering it in memory"
+                );
                 self.directory = None;
             }
         }

@@ -18,7 +18,10 @@ pub(super) async fn reconcile(context: &mut Context) -> Result<(), CompactError>
             return Ok(());
         }
         if let DeleteChange::Add(request) = change {
-            tracing::warn!(tenant = %request.tenant, request_id = request.api_id(), "the root lacked a delete request: put back");
+            tracing::warn!(
+                tenant = %request.tenant, request_id = request.api_id(),
+                "restored a delete request that was missing from the catalog"
+            );
         }
     }
 }

@@ -173,7 +173,10 @@ async fn read_content(
     };
     match read {
         Err(error) if error.is_unreadable() || error.is_not_served() => {
-            tracing::warn!(%error, "garbage collection cannot read a root, and keeps what its readers may need");
+            tracing::warn!(
+                %error,
+                "garbage collection cannot read a catalog version; keeping the objects that queries may still need"
+            );
             Ok(None)
         }
         read => read,

@@ -65,7 +65,13 @@ impl Scrub {
 
     /// Returns whether `object` is known to be intact. Hands it to healing if it is not.
     fn note(&mut self, context: &mut Context, object: Arc<str>, outcome: Result<bool, CompactError>) -> bool {
-        let Ok(is_intact) = outcome.inspect_err(|error| tracing::warn!(%error, "cannot scrub an object")) else {
+        let Ok(is_intact) = outcome.inspect_err(|error| {
+            tracing::warn!(
+                %error,
+                "cannot verify a compacted object before its source objects are deleted; garbage collection waits and \
+                 retries for a limited time"
+            )
+        }) else {
             return false;
         };
         if !is_intact {

@@ -44,7 +44,11 @@ pub(super) async fn heal(context: &mut Context, object: &str) -> Result<Option<F
     match rebuilt {
         Ok(None) => {}
         Err(error) if error.is_not_served() => loss.cause.push_str(COPY_NOT_SERVED),
-        Err(error) if error.unreadable_object().is_some() => tracing::warn!(%error, "the copy is unreadable too"),
+        Err(error) if error.unreadable_object().is_some() => tracing::warn!(
+            %error,
+            "cannot rebuild a damaged object, because its copy is unreadable too; queries for its lines fail: run \
+             `skaldctl bucket verify`"
+        ),
         outcome => return outcome,
     }
     // The cause decides whether the object is read again, and whether its inputs stay.

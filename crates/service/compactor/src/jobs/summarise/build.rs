@@ -96,7 +96,10 @@ async fn resume(store: &dyn BlobStore, object: &str, sections: &[&Entry]) -> Res
     match compute(move || SummaryWriter::resume(&Summary::decode(&bytes)?)).await? {
         Ok(builder) if builder.sections().iter().all(|section| live.contains(section)) => return Ok(builder),
         Ok(_) => {}
-        Err(error) => tracing::warn!(object, %error, "a summary cannot be read, and is written anew"),
+        Err(error) => tracing::warn!(
+            object, %error,
+            "a summary of line counts cannot be read; rebuilding it, and no lines are lost"
+        ),
     }
     // It may have the labels of deleted streams, so it goes even if no new one can be written.
     store.delete(&[object.to_owned()]).await?;

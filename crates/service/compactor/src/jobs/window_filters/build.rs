@@ -127,7 +127,10 @@ impl Build<'_> {
                 let damage;
                 (damage, transposer) = compute(move || (transposer.add(&area), transposer)).await?;
                 for fault in damage {
-                    tracing::warn!(object = %sections[id].object, %fault, "damaged text filter");
+                    tracing::warn!(
+                        object = %sections[id].object, %fault,
+                        "damaged text filter; no lines are lost, but searches may read more data"
+                    );
                 }
                 if transposer.run_bytes() >= self.sizes.run_bytes {
                     transposer = self.spill(transposer).await?;

@@ -87,7 +87,10 @@ impl<'a> Day<'a> {
                 };
                 let checked = unit.clone();
                 if let Err(error) = compute(move || checked.verify_part(part, &bytes)).await? {
-                    tracing::warn!(object, %error, "a window filter is damaged, and is written anew");
+                    tracing::warn!(
+                        object, %error,
+                        "a window filter (search index) is damaged; rebuilding it, and no lines are lost"
+                    );
                     damaged.push(unit.id());
                 }
             }
@@ -162,7 +165,12 @@ async fn read_list(catalog: &Catalog, folder: &str) -> Result<UnitList, CompactE
         bytes => bytes?,
     };
     let list = compute(move || UnitList::decode(&bytes)).await?;
-    let warn = |error: &_| tracing::warn!(object, %error, "a list of window filters is damaged, and is written anew");
+    let warn = |error: &_| {
+        tracing::warn!(
+            object, %error,
+            "a list of window filters (search index) is damaged; rebuilding it, and no lines are lost"
+        )
+    };
     Ok(list.inspect_err(warn).unwrap_or_default())
 }
 
