@@ -39,8 +39,8 @@ impl Background {
                         Ok(()) => self.follow_gossip(&mut followed).await,
                         Err(_) => gossip_alive = false,
                     },
-                    _ = root_probe.tick() => self.report("root probe", self.shard.probe_root().await),
-                    _ = log_probe.tick() => self.report("log probe", self.shard.probe_logs(Vec::new()).await),
+                    _ = root_probe.tick() => self.report("check for a newer catalog", self.shard.probe_root().await),
+                    _ = log_probe.tick() => self.report("find new flushes", self.shard.probe_logs(Vec::new()).await),
                 }
             }
         };
@@ -55,21 +55,21 @@ impl Background {
             (rings.watermarks().clone(), rings.generation(&self.shard_name))
         };
         if self.shard.with_view(|view| view.root().generation) < generation {
-            self.report("gossiped root", self.shard.refresh_root(generation - 1).await);
+            self.report("read the newest catalog version", self.shard.refresh_root(generation - 1).await);
         }
         if watermarks != *followed {
             let covered = self.shard.cover(&watermarks).await;
             if covered.is_ok() {
                 *followed = watermarks;
             }
-            self.report("gossiped heads", covered);
+            self.report("read newly flushed objects", covered);
         }
     }
 
     fn report(&self, operation: &str, outcome: Result<(), CatalogError>) {
         if let Err(error) = outcome {
             self.metrics.background_failures.inc();
-            tracing::warn!(%error, "{operation} failed");
+            tracing::warn!(%error, "the index gateway cannot {operation}; retrying, and queries may fail meanwhile");
         }
     }
 }

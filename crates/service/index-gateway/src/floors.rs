@@ -96,7 +96,11 @@ impl FloorGuard {
         loop {
             self.is_behind.notified().await;
             if let Err(error) = self.reach(shard, self.wanted.load(Ordering::Relaxed)).await {
-                tracing::warn!(%error, "the root of a delete request or cutoff cannot be read");
+                tracing::warn!(
+                    %error,
+                    "cannot read the catalog version with the latest delete request or retention cutoff; until it \
+                     can, this index gateway cannot serve that tenant's queries"
+                );
             }
         }
     }

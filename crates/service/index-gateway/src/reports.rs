@@ -37,13 +37,16 @@ pub(crate) async fn run(shard: Arc<ShardReader>, reports: &mut mpsc::Receiver<Lo
             continue;
         }
         metrics.damaged_objects.inc();
-        tracing::error!(subject = %loss.subject, cause = loss.cause, "an object cannot be read");
+        tracing::error!(
+            subject = %loss.subject, cause = loss.cause,
+            "an object cannot be read; queries for its lines fail unless there is a copy: run `skaldctl bucket verify`"
+        );
         let suspected = root.losses.iter().filter(|known| known.state == LossState::Suspected).count();
         if suspected < SUSPECTED_MAX
             && let Err(error) = commit(&shard, loss).await
         {
             metrics.background_failures.inc();
-            tracing::warn!(%error, "the loss cannot be recorded");
+            tracing::warn!(%error, "cannot record an unreadable object in the catalog; its recovery may be delayed");
         }
     }
 }

@@ -158,7 +158,7 @@ impl IndexGateway {
         if let Some(task) = background
             && let Err(error) = task.await
         {
-            tracing::error!(%error, "index gateway's background work failed");
+            tracing::error!(%error, "the index gateway's background task ended abnormally; the shutdown continues");
         }
     }
 
@@ -263,7 +263,9 @@ async fn open(
 ) -> Arc<ShardReader> {
     let delay = parts.config.open_delay;
     if !delay.is_zero() {
-        startup.send_replace(Startup::Pending(format!("waiting {delay:?}, so that the compactors learn of it")));
+        startup.send_replace(Startup::Pending(format!(
+            "waiting {delay:?} at startup, so that the compactors learn of this index gateway"
+        )));
         tokio::time::sleep(delay).await;
     }
     startup.send_replace(Startup::Pending("reading the catalog".to_owned()));
@@ -284,7 +286,10 @@ async fn open(
         };
         metrics.background_failures.inc();
         let delay = backoff.next_delay();
-        tracing::warn!(%error, again_in = ?delay, "the catalog cannot be read");
+        tracing::warn!(
+            %error, again_in = ?delay,
+            "the catalog cannot be read; retrying, and the index gateway is not ready until then"
+        );
         startup.send_replace(Startup::Pending(format!("the catalog cannot be read: {error}")));
         tokio::time::sleep(delay).await;
     }

@@ -87,7 +87,10 @@ impl UsageService {
             loop {
                 sleep(SAVE_INTERVAL).await;
                 if let Err(error) = self.save().await {
-                    tracing::warn!(%error, "usage cannot be saved, trying again later");
+                    tracing::warn!(
+                        %error,
+                        "cannot save the counts of usage and refusals to the object store; retrying later"
+                    );
                 }
             }
         };
@@ -98,7 +101,10 @@ impl UsageService {
             self.save().await
         };
         if !matches!(timeout(LAST_SAVE_TIMEOUT, closing).await, Ok(Ok(()))) {
-            tracing::warn!("the latest usage is lost, because it cannot be written to the bucket");
+            tracing::warn!(
+                "cannot save the latest counts of usage and refusals to the object store at shutdown; they are lost, \
+                 but no log lines are"
+            );
         }
     }
 
