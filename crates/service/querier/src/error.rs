@@ -42,7 +42,7 @@ pub(crate) enum Failure {
         reason: String,
     },
     /// An ingester has dropped a memory section since it offered it, or has failed. The rows are not lost.
-    #[error("a memory section cannot be read: {0}")]
+    #[error("cannot read unflushed lines from an ingester: {0}")]
     SectionGone(String),
     /// The task is too large for one querier. Contains its size or shards.
     #[error("too large for one task")]

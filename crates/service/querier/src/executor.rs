@@ -117,7 +117,10 @@ impl Executor {
         if let Err(error) = &result
             && error.is_server_error()
         {
-            tracing::warn!(%tenant, error = query_text(&error), "task failed");
+            tracing::warn!(
+                %tenant, error = query_text(&error),
+                "a query task failed on this querier; the query fails unless the query frontend's retry succeeds"
+            );
         }
         (result, stats)
     }
@@ -152,7 +155,11 @@ impl Executor {
             let failure = match result {
                 Ok(value) => return Ok(value),
                 Err(Failure::Undecodable(error)) if error.fault == Fault::NotFetched && storage.trusts_plans => {
-                    tracing::warn!(%tenant, %error, "a plan has missed a column; the task is tried again with whole pages");
+                    tracing::warn!(
+                        %tenant, %error,
+                        "a query task did not fetch a column that it needs; retrying with all columns, which is \
+                         slower but gives the same result"
+                    );
                     self.metrics.missed_columns.inc();
                     storage.trusts_plans = false;
                     cost.forget_rows();

@@ -47,7 +47,7 @@ impl Responder {
             outcome = call => Ok(outcome),
             () = self.hangs(), if self.can_be_spared => {
                 self.laggards.hangs(&self.instance);
-                Err(RpcError::Deadline(format!("no sign of life within {WAIT_MAX:?}")))
+                Err(RpcError::Deadline(format!("no response within {WAIT_MAX:?}")))
             }
         }
     }

@@ -111,7 +111,7 @@ impl Querier {
         if let Some(worker) = worker
             && let Err(error) = worker.await
         {
-            tracing::error!(%error, "the querier's worker failed");
+            tracing::error!(%error, "the querier's worker ended abnormally; the shutdown continues");
         }
         self.tails.drain().await;
     }

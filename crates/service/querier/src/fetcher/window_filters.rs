@@ -93,7 +93,10 @@ impl Fetcher {
         if let Err(error) = &list
             && !matches!(error.downcast_ref(), Some(BlobError::NotFound { .. }))
         {
-            tracing::warn!(object, %error, "a list of window filters cannot be read, so searches open its sections");
+            tracing::warn!(
+                object, %error,
+                "a list of window filters (search index) cannot be read; searches are slower but complete"
+            );
         }
         let list = list.ok().map(Arc::new);
         self.caches.unit_lists.insert(folder, now, list.clone());

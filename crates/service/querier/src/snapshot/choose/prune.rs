@@ -187,7 +187,10 @@ async fn fetch_filters(context: &ReadContext, object: &str, plan: &FilterPlan) -
 fn evaluate(context: &ReadContext, object: &str, plan: &FilterPlan, fetched: &[Bytes]) -> Vec<bool> {
     let verdict = plan.evaluate(fetched);
     for fault in &verdict.faults {
-        tracing::warn!(tenant = %context.attempt.tenant, %object, %fault, "damaged text filter");
+        tracing::warn!(
+            tenant = %context.attempt.tenant, %object, %fault,
+            "damaged text filter; the query reads the pages instead, so it is slower but complete"
+        );
     }
     verdict.passes
 }

@@ -139,7 +139,11 @@ async fn fetch(context: &ReadContext, window: &pb::LargeWindow) -> Option<Conten
     match fetcher.bucket.get(&attempt.cost, &window.summary, None).await {
         Ok(bytes) => return Some(Content::Fetched(bytes)),
         Err(BlobError::NotFound { .. }) => {}
-        Err(error) => tracing::warn!(object = window.summary, %error, "a summary cannot be fetched"),
+        Err(error) => tracing::warn!(
+            object = window.summary, %error,
+            "cannot fetch a summary of line counts from the object store; queries read its sections instead, which is \
+             slower"
+        ),
     }
     fetcher.caches.summaries.insert(&window.summary, attempt.now, None);
     None
@@ -235,7 +239,10 @@ impl StreamTable for SummaryTable<'_> {
 
 /// Reports a summary that cannot be decoded, and has it fetched again later.
 fn discard(context: &ReadContext, object: &str, error: &SegmentError) {
-    tracing::warn!(object, %error, "a summary cannot be read, so queries read its sections");
+    tracing::warn!(
+        object, %error,
+        "cannot decode a summary of line counts; queries read its sections instead, which is slower"
+    );
     context.attempt.storage.fetcher.caches.summaries.insert(object, context.attempt.now, None);
 }
 

@@ -61,7 +61,10 @@ impl Compute for ReadContext {
 impl Drop for ReadContext {
     fn drop(&mut self) {
         for problem in self.visible.get_mut().deletions().iter().filter_map(Deletion::problem) {
-            tracing::warn!(tenant = %self.attempt.tenant, problem, "a query withholds lines for a delete request");
+            tracing::warn!(
+                tenant = %self.attempt.tenant, problem,
+                "a delete request is too costly to evaluate, so a query withholds lines that it may match"
+            );
         }
         let compiled = self.visible.get_mut().take_deletions();
         self.attempt.storage.fetcher.caches.deletions.put_back(std::mem::take(&mut self.applied), compiled);

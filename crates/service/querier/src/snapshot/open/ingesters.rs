@@ -156,7 +156,7 @@ pub(crate) async fn rows(
         async move {
             let mut rest = api.query(request).await?;
             let first = rest.next().await;
-            let mut first = first.ok_or_else(|| RpcError::Internal("an ingester answered nothing".into()))??;
+            let mut first = first.ok_or_else(|| RpcError::Internal("an ingester sent an empty response".into()))??;
             Reply::new(first.need.take(), first.reliance.take(), (api, first, rest))
         }
     });

@@ -86,7 +86,10 @@ impl StreamTable for Section {
         // Without the memory for it, the same rows are read from pages.
         self.reservation.grow(self.index.undecoded_histogram_bytes()).ok()?;
         self.index.histogram().unwrap_or_else(|fault| {
-            tracing::warn!(object = %self.object, %fault, "damaged histogram");
+            tracing::warn!(
+                object = %self.object, %fault,
+                "damaged histogram of line counts; the query reads the pages instead, so it is slower but complete"
+            );
             None
         })
     }

@@ -68,7 +68,9 @@ pub(crate) async fn fetch(
                 return ControlFlow::Break(Err(Failure::LostRows(view.lost_rows)));
             }
             Ok(view) => match flaw(&view, need, request.floor) {
-                Ok(Some(flaw)) => RpcError::Unavailable(format!("an index gateway gave a view older than {flaw}")),
+                Ok(Some(flaw)) => {
+                    RpcError::Unavailable(format!("an index gateway answered from a catalog older than {flaw}"))
+                }
                 checked => return ControlFlow::Break(checked.map(|_| view)),
             },
             Err(RpcError::Unavailable(reason)) => RpcError::Unavailable(format!("index gateway: {reason}")),

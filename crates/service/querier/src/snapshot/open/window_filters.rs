@@ -131,7 +131,11 @@ impl Search<'_> {
                         fetcher.caches.unit_lists.forget(folder);
                         is_replaced[unit.day] = true;
                     }
-                    Err(error) => tracing::warn!(folder, %error, "a window filter cannot be fetched"),
+                    Err(error) => tracing::warn!(
+                        folder, %error,
+                        "cannot fetch a window filter (search index) from the object store; the search is slower but \
+                         complete"
+                    ),
                 }
             }
             attempt.reserve(0)?;
@@ -200,7 +204,10 @@ impl Search<'_> {
                 }
             }
             Err(error) => {
-                tracing::warn!(folder, %error, "a window filter cannot be read, so the search opens its sections");
+                tracing::warn!(
+                    folder, %error,
+                    "a window filter (search index) cannot be read; the search is slower but complete"
+                );
                 let fetcher = &self.attempt.storage.fetcher;
                 fetcher.caches.unit_lists.forget(folder);
                 fetcher.discard_extents(&requests).await;

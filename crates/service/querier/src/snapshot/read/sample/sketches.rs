@@ -65,7 +65,11 @@ fn deliver<S: Survey>(
         outlet.time_slice.check()?;
         if let Some((plan, sink)) = plan.zip(outlet.consumer.survey.sketch_sink()) {
             for fault in plan.summarise(&fetched, &mut pages.pages, sink) {
-                tracing::warn!(%tenant, object = %pages.section.object, %fault, "damaged sketches");
+                tracing::warn!(
+                    %tenant, object = %pages.section.object, %fault,
+                    "damaged sketches (field statistics); the query reads the pages instead, so it is slower but \
+                     complete"
+                );
             }
         }
         unread.push(pages);

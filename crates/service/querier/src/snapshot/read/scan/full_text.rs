@@ -67,7 +67,10 @@ async fn look_up(
     let hits = match find(context, &pruned.section.object, lookup).await? {
         Ok(hits) => hits,
         Err(fault) => {
-            tracing::warn!(tenant = %context.attempt.tenant, object = %pruned.section.object, %fault, "damaged full-text index");
+            tracing::warn!(
+                tenant = %context.attempt.tenant, object = %pruned.section.object, %fault,
+                "damaged full-text index; the query reads the lines instead, so it is slower but complete"
+            );
             return Ok(pruned);
         }
     };
