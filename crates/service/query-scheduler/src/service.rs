@@ -70,7 +70,10 @@ impl QueryScheduler {
             }
         };
         if tokio::time::timeout(timeout, drained).await.is_err() {
-            tracing::warn!("query scheduler stops with tasks under way");
+            tracing::warn!(
+                "the query scheduler is shutting down with unfinished tasks; their queries fail unless the query \
+                 frontend's retry succeeds"
+            );
         }
         self.state.lock().abandon();
         self.stopped.cancel();

@@ -241,7 +241,11 @@ impl State {
             if task.lost >= ATTEMPTS_MAX || self.closing {
                 let tenant = &task.request.tenant;
                 self.update_gauges(tenant);
-                tracing::warn!(querier = %removed.name, %tenant, queriers = task.lost, "task given up: its querier vanished");
+                tracing::warn!(
+                    querier = %removed.name, %tenant, queriers = task.lost,
+                    "query task given up: its querier disconnected; check the queriers for restarts and out-of-memory \
+                     kills"
+                );
                 let _ = task
                     .response
                     .send(Err(RpcError::Unavailable("the querier working on this query went away".into())));
