@@ -52,7 +52,7 @@ pub(crate) async fn report_refusals(
     let tenants = sources.iter().map(|source| source.tenant.to_string()).collect();
     let tables = read_refusals(&engine.gateways, tenants).await;
     let tables = tables
-        .map_err(|error| QueryError::new(503, format!("no index gateway of this version reports refusals: {error}")))?;
+        .map_err(|error| QueryError::new(503, format!("cannot fetch the refusals from any index gateway: {error}")))?;
     let memory = memory.clone();
     let reporting = move || {
         let mut warnings = Vec::new();

@@ -222,7 +222,7 @@ async fn usage_objects(
             Err(error) => failure = error,
         }
     }
-    Err(QueryError::new(503, format!("no index gateway of this version reports usage: {failure}")))
+    Err(QueryError::new(503, format!("cannot fetch the usage from any index gateway: {failure}")))
 }
 
 /// Returns the bytes of all lines and their metadata in `hours`, by the labels with these `names`. Without names there is nothing to divide.

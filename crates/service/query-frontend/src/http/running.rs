@@ -149,7 +149,7 @@ async fn cancel(State(running): State<Arc<Running>>, audit: Audit, Form(form): F
 
 fn html(rows: &[Row]) -> Markup {
     if rows.is_empty() {
-        return Markup::paragraph("Nobody asks this process anything right now.");
+        return Markup::paragraph("No query is running in this process.");
     }
     Markup::table(&["For", "Read", "Tenant", "Path", "Query", "Action"], rows.iter().map(table_row)).in_form()
 }

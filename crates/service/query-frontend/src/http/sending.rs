@@ -109,7 +109,11 @@ fn exporting(
             () = sender.closed() => Err(client_gone()),
         };
         let Err(error) = result else { return };
-        tracing::warn!(status = error.status, error = query_text(&error), "export failed");
+        tracing::warn!(
+            status = error.status,
+            error = query_text(&error),
+            "export failed; the client has received only a part of the lines"
+        );
         if sender.send_timeout(Some(rest.format.failure(&error)), WRITE_TIMEOUT).await.is_ok() {
             tokio::time::sleep(LAST_LINE_DELAY).await;
         }
