@@ -107,7 +107,9 @@ impl Checkpoints {
         let saves = async { tokio::join!(self.save(Store::Bucket), self.save(Store::Disk)) };
         let has_changed = self.table.changes.borrow().all > 0;
         if has_changed && timeout(FLUSH_TIMEOUT, saves).await.is_err() {
-            tracing::warn!("the last checkpoint of rules takes too long, the next ruler repeats some evaluations");
+            tracing::warn!(
+                "timed out saving the final checkpoint of alert state; the next ruler may repeat some rule evaluations"
+            );
         }
     }
 
@@ -134,7 +136,10 @@ impl Checkpoints {
 
     async fn read_bucket(&self) -> bool {
         let Err(error) = self.bucket.read().await else { return true };
-        tracing::warn!(%error, "a checkpoint of rules cannot be read");
+        tracing::warn!(
+            %error,
+            "cannot read a checkpoint of alert state from the object store; retrying, and alerting continues"
+        );
         self.metrics.checkpoint_failures.inc();
         false
     }
@@ -146,7 +151,11 @@ impl Checkpoints {
             Store::Disk => ("disk", self.disk.write().await),
         };
         if let Err(error) = &saved {
-            tracing::warn!(place, %error, "a checkpoint of rules cannot be written");
+            tracing::warn!(
+                place, %error,
+                "cannot write a checkpoint of alert state; retrying, and alerting continues with fewer copies of the \
+                 state"
+            );
             self.metrics.checkpoint_failures.inc();
         }
         saved.ok()

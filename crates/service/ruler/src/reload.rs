@@ -39,7 +39,7 @@ pub(crate) async fn run(shared: &Shared, latest: watch::Sender<Arc<Reloaded>>) {
             Ok(loaded) => {
                 previous = Some(loaded.in_files.clone());
                 for warning in loaded.warnings.difference(&warned) {
-                    tracing::warn!(warning = query_text(warning), "rule files");
+                    tracing::warn!(warning = query_text(warning), "problem with rule files");
                 }
                 warned.clone_from(&loaded.warnings);
                 successful.clear();
@@ -51,7 +51,10 @@ pub(crate) async fn run(shared: &Shared, latest: watch::Sender<Arc<Reloaded>>) {
                 shared.renewal
             }
             Err(error) => {
-                tracing::warn!(%error, "rules cannot be read, those known still hold");
+                tracing::warn!(
+                    %error,
+                    "rules cannot be read; retrying, and the previously loaded rules stay in effect"
+                );
                 shared.metrics.load_failures.inc();
                 let tenants: BTreeSet<_> = shared.in_effect.lock().keys().map(|key| key.tenant.clone()).collect();
                 for tenant in &tenants {

@@ -179,12 +179,20 @@ impl RemoteWriter {
                     self.metrics.samples_appended.get_or_create(&labels).inc_by(count);
                     if dropped > 0 {
                         self.metrics.samples_failed.get_or_create(&labels).inc_by(dropped);
-                        tracing::warn!(%tenant, target, dropped, "too many recorded samples wait, the oldest are lost");
+                        tracing::warn!(
+                            %tenant, target, dropped,
+                            "the remote-write buffer is full; dropped the oldest samples of recording rules: check \
+                             the remote-write receiver"
+                        );
                     }
                 }
                 Err(error) => {
                     self.metrics.samples_failed.get_or_create(&labels).inc_by(count);
-                    tracing::error!(%tenant, target, %error, "recorded samples cannot be kept and are lost");
+                    tracing::error!(
+                        %tenant, target, %error,
+                        "cannot write samples of recording rules to the remote-write buffer on the ruler's disk; they \
+                         are lost"
+                    );
                 }
             }
         }

@@ -37,7 +37,14 @@ impl AlertStore {
             body => body?,
         };
         let saved = serde_json::from_slice(&body);
-        Ok(saved.inspect_err(|error| tracing::warn!(object, %error, "saved alerts are damaged")).ok())
+        Ok(saved
+            .inspect_err(|error| {
+                tracing::warn!(
+                    object, %error,
+                    "the saved alert state of a rule group is damaged; ignoring it, and using the rulers' checkpoints"
+                )
+            })
+            .ok())
     }
 
     /// Saves the alerts of a group, unless the bucket has newer ones. A write that races this check loses nothing,
@@ -58,7 +65,11 @@ impl AlertStore {
     pub(crate) async fn forget(&self, keys: &[GroupKey]) {
         let objects: Vec<String> = keys.iter().map(|key| key_of(ROOT, key)).collect();
         if let Err(error) = within(REQUEST, ROOT, self.store.delete(&objects)).await {
-            tracing::warn!(%error, "the state of removed rule groups stays in the bucket");
+            tracing::warn!(
+                %error,
+                "cannot delete the alert state of removed rule groups; it stays in the bucket: check the permission \
+                 to delete objects"
+            );
         }
     }
 }

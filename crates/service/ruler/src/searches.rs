@@ -94,12 +94,16 @@ impl SearchStore {
         let body = match self.0.get(&key).await {
             Err(BlobError::NotFound { .. }) => return Ok(None),
             Err(error @ BlobError::NotServed { .. }) => {
-                tracing::warn!(%error, "a saved search cannot be read");
+                tracing::warn!(%error, "a saved search cannot be read from the object store; omitting it");
                 return Ok(None);
             }
             body => body?,
         };
-        Ok(serde_json::from_slice(&body).inspect_err(|_| tracing::warn!(key, "a saved search cannot be read")).ok())
+        Ok(serde_json::from_slice(&body)
+            .inspect_err(|_| {
+                tracing::warn!(key, "a saved search cannot be decoded; omitting it until it is saved again")
+            })
+            .ok())
     }
 }
 

@@ -80,7 +80,7 @@ pub struct RulerParts<'r> {
 #[derive(Debug, thiserror::Error)]
 pub enum RulerError {
     /// The folder for queued samples cannot be used.
-    #[error("the folder for recorded samples, {path}: {error}")]
+    #[error("cannot use {path} as the remote-write buffer of recording rules: {error}")]
     Wal {
         /// The folder.
         path: String,
@@ -88,7 +88,7 @@ pub enum RulerError {
         error: io::Error,
     },
     /// The HTTP client cannot be built.
-    #[error("HTTP client: {0}")]
+    #[error("cannot create the ruler's HTTP client: {0}")]
     Client(#[from] reqwest::Error),
 }
 

@@ -42,7 +42,11 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>) {
             restoring.push(saved::restore(&group, &shared));
         }
         if actions.missed > 0 {
-            tracing::warn!(group = %group.key, missed = actions.missed, "evaluations are left out");
+            tracing::warn!(
+                group = %group.key, missed = actions.missed,
+                "skipped evaluations of a rule group; recorded series have gaps, and a short incident may have raised \
+                 no alert"
+            );
             group.metrics.missed.inc_by(actions.missed);
         }
         notify(&group, &shared, actions.notifications);
@@ -83,7 +87,10 @@ fn finish(group: &Group, shared: &Shared, evaluated: Evaluated, batch: &mut Batc
         }
         Err(error) => {
             let rule = group.definition.rules[evaluation.rule].name();
-            tracing::warn!(group = %group.key, rule, error = query_text(&error), "a rule cannot be evaluated");
+            tracing::warn!(
+                group = %group.key, rule, error = query_text(&error),
+                "a rule cannot be evaluated; it updates no alerts or recorded series until an evaluation succeeds"
+            );
             group.report(evaluation, duration, Some(error), warning);
             batch.open(now);
         }

@@ -85,7 +85,11 @@ async fn definitions(shared: &Shared, tenant: &TenantId) -> Result<RuleSet, Rule
 /// Fetches the groups of another ruler. Returns none if the request fails.
 async fn fetch_groups(shared: &Shared, tenant: &TenantId, ruler: Arc<Instance>) -> Vec<GroupForm> {
     fetch(shared, tenant, Arc::clone(&ruler), PATH).await.unwrap_or_else(|error| {
-        tracing::warn!(ruler = ruler.id, error = error_chain(&error), "another ruler does not say how its groups are");
+        tracing::warn!(
+            ruler = ruler.id,
+            error = error_chain(&error),
+            "cannot fetch rule status from another ruler; the response lacks the state of its groups"
+        );
         Vec::new()
     })
 }

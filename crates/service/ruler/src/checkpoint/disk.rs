@@ -29,7 +29,11 @@ impl Disk {
         if let Err(error) = read(&file, &table).await
             && error.kind() != io::ErrorKind::NotFound
         {
-            tracing::warn!(file = %file.display(), %error, "the local checkpoint of rules cannot be read");
+            tracing::warn!(
+                file = %file.display(), %error,
+                "cannot read the local checkpoint of alert state; using the copies in the object store and on other \
+                 rulers"
+            );
         }
         Self { folder: Mutex::new(folder), table }
     }

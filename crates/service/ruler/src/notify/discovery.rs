@@ -41,7 +41,11 @@ impl Discovery {
             Ok(Err(error)) => error,
             Err(_) => "the name server does not answer".to_owned(),
         };
-        tracing::warn!(name = service.host_str(), error, "Alertmanagers cannot be looked up");
+        tracing::warn!(
+            name = service.host_str(),
+            error,
+            "the DNS lookup of the Alertmanagers failed; retrying, and alerts go to the last known addresses, if any"
+        );
         BTreeSet::new()
     }
 

@@ -201,7 +201,12 @@ impl AlertQueue {
         });
         if excess > 0 {
             parts.metrics.dropped.get_or_create(&parts.labels).inc_by(excess as u64);
-            tracing::warn!(alertmanager = parts.name(), dropped = excess, "alerts wait too long for an Alertmanager");
+            tracing::warn!(
+                alertmanager = parts.name(),
+                dropped = excess,
+                "dropped the oldest unsent alerts, because the queue is full or they are too old; check that the \
+                 Alertmanager or webhook accepts alerts"
+            );
         }
         self.shared.filled.notify_one();
     }
@@ -255,7 +260,11 @@ impl Shared {
             let mut pause = receiver.pause_after(outcome.as_ref().err());
             batch_max = BATCH;
             if let Err(error) = &outcome {
-                tracing::warn!(alertmanager = self.parts.name(), %error, count, "alerts could not be sent");
+                tracing::warn!(
+                    alertmanager = self.parts.name(), %error, count,
+                    "alerts could not be sent to the Alertmanager or webhook; check its address, credentials and \
+                     certificate"
+                );
                 if receiver.is_webhook() && is_retryable(error) {
                     if drain.is_cancelled() {
                         return;

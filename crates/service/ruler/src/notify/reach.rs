@@ -40,7 +40,7 @@ impl Notifier {
         let alertmanagers = self.discover(&tenant, &self.defaults).await;
         if alertmanagers.is_empty() && !self.alertmanager_parts(&tenant, &self.defaults).is_empty() {
             // Without an address, alerts cannot be relayed either.
-            let error = Err("the name server knows no Alertmanager, or does not answer".to_owned());
+            let error = Err("the DNS lookup of ruler.alertmanager_url failed, or found no Alertmanager".to_owned());
             return (error.clone(), error);
         }
         let (mut direct, mut relayed) = (Ok(()), Ok(()));

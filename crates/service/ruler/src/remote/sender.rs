@@ -86,7 +86,10 @@ impl Sender {
             if !is_failing {
                 is_failing = true;
                 let (target, error) = (&self.name, delay.reason);
-                tracing::warn!(tenant = %self.tenant, target, error, "recorded samples wait to be sent");
+                tracing::warn!(
+                    tenant = %self.tenant, target, error,
+                    "remote write failed; retrying, and the samples of recording rules are buffered on disk"
+                );
             }
             self.metrics.samples_retried.get_or_create(&user(&self.tenant)).inc();
             sleep(backoff.next_delay().max(delay.retry_after)).await;
@@ -113,7 +116,10 @@ impl Sender {
         match self.send(connection, target, body.into()).await {
             SendOutcome::Accepted => self.metrics.samples_sent.get_or_create(&labels).inc_by(request.samples),
             SendOutcome::Rejected(error) => {
-                tracing::warn!(tenant = %self.tenant, target = self.name, error, "recorded samples are refused");
+                tracing::warn!(
+                    tenant = %self.tenant, target = self.name, error,
+                    "remote write was rejected; these samples of recording rules are dropped"
+                );
                 self.metrics.samples_failed.get_or_create(&labels).inc_by(request.samples)
             }
             SendOutcome::Retry(delay) => return Err(delay),

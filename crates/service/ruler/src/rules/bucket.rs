@@ -98,7 +98,10 @@ impl BucketRules {
     async fn read(&self, meta: BlobMeta) -> Result<Option<(GroupKey, CachedGroup)>, RuleStoreError> {
         let may_be_shortened = meta.key.contains('+');
         if group_of(&meta.key).is_none() && !may_be_shortened {
-            tracing::warn!(key = meta.key, "an object among the rules is none");
+            tracing::warn!(
+                key = meta.key,
+                "ignoring an object under the rules prefix: its key does not name a rule group"
+            );
             return Ok(None);
         }
         let before = self.cached.lock().get(&meta.key).cloned();
@@ -134,7 +137,10 @@ impl BucketRules {
         let cached = match parsed {
             Ok(group) => CachedGroup { key: key.clone(), meta, read_ms, group: Some(group), broken: false },
             Err(error) => {
-                tracing::warn!(group = %key, error = query_text(&error), "rules in the bucket cannot be read, the last good ones hold");
+                tracing::warn!(
+                    group = %key, error = query_text(&error),
+                    "a rule group in the bucket cannot be read; its last valid version, if any, stays in effect"
+                );
                 CachedGroup {
                     key: key.clone(),
                     meta,

@@ -55,8 +55,10 @@ impl LocalRules {
                 let mut rules = self.last.lock().clone();
                 rules.retain(|key, _| tenant.is_none_or(|tenant| *tenant == key.tenant));
                 let broken = rules.keys().map(|key| key.tenant.clone()).collect();
-                let warning =
-                    format!("{} cannot be read, the last good rules hold: {error}", self.shared.directory.display());
+                let warning = format!(
+                    "{} cannot be read, so the last valid rules stay in effect: {error}",
+                    self.shared.directory.display()
+                );
                 Loaded { rules, broken, warnings: [warning].into(), ..Loaded::default() }
             }
         }
@@ -140,7 +142,11 @@ impl Shared {
                 (groups, false)
             }
             Err(error) => {
-                tracing::warn!(file = %file.display(), error = query_text(&error), "a rule file cannot be read, the last good rules hold");
+                tracing::warn!(
+                    file = %file.display(), error = query_text(&error),
+                    "a rule file cannot be read; its last valid rules, if any, stay in effect: check it with \
+                     `skaldctl rules check`"
+                );
                 let last_valid = self.cached.lock().get(file).cloned();
                 (last_valid.unwrap_or_else(|| tolerated_groups(file)), true)
             }

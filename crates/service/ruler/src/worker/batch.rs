@@ -59,7 +59,11 @@ impl Batch {
         for samples in self.samples.into_values() {
             is_stuck = is_stuck || timeout(WRITE_TIMEOUT, shared.remote.write(tenant, &samples)).await.is_err();
             if is_stuck {
-                tracing::error!(%tenant, "the disk does not respond, recorded samples are lost");
+                tracing::error!(
+                    %tenant,
+                    "timed out writing to the remote-write buffer on the ruler's disk; samples of recording rules are \
+                     lost"
+                );
                 shared.metrics.samples_failed.get_or_create(&user(tenant)).inc_by(samples.len() as u64);
             }
         }

@@ -79,7 +79,10 @@ pub(super) async fn keep_saving(group: &Group, shared: &Shared, alerts_changed: 
         if (has_changed || !alerts.alerts.is_empty())
             && let Err(error) = shared.saved_alerts.write(&group.key, &alerts, now).await
         {
-            tracing::warn!(group = %group.key, %error, "the state of alerts cannot be written");
+            tracing::warn!(
+                group = %group.key, %error,
+                "the state of alerts cannot be written to the object store; retrying, and alerting continues"
+            );
             backoff.sleep().await;
             continue;
         }
