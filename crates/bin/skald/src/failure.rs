@@ -14,7 +14,7 @@ pub(crate) async fn watch(lifecycle: Lifecycle) {
     task_failure().await;
     lifecycle.request_stop();
     sleep(SHUTDOWN_TIMEOUT).await;
-    tracing::error!(error = reason(), "stopped before the shutdown was complete");
+    tracing::error!(error = reason(), "the shutdown after a failed task timed out; exiting with status 1");
     std::process::exit(1);
 }
 

@@ -200,7 +200,7 @@ fn start(specs: &[RoleSpec], loaded: Loaded) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let error = format!("{error:#}");
-            tracing::error!(error, "stopped");
+            tracing::error!(error, "exiting because of an error");
             eprintln!("skald: {}", mask_urls(&error));
             ExitCode::FAILURE
         }

@@ -112,7 +112,10 @@ impl Peers {
     /// unavailable peer and continues with the others.
     fn channel(&self, member: &Instance) -> PeerChannel {
         let channel = self.pool.get(&member.addr).unwrap_or_else(|error| {
-            tracing::warn!(%error, "a ring member cannot be reached");
+            tracing::warn!(
+                %error,
+                "a ring member advertises an invalid address, and counts as unavailable; check its common.instance_addr"
+            );
             Endpoint::from_static("http://0.0.0.0:0").connect_lazy()
         });
         let channel = PeerChannel::new(channel, member.callee(self.own.cluster()));

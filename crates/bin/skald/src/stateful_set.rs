@@ -26,7 +26,11 @@ pub(crate) async fn is_surplus() -> bool {
     let Some(folder) = env::var_os(FOLDER_VARIABLE).map(PathBuf::from) else { return false };
     let answer = async { blocking(move || Pod::read(&folder)).await??.is_surplus().await };
     answer.await.unwrap_or_else(|error| {
-        tracing::warn!(error = format!("{error:#}"), "cannot learn from Kubernetes whether this is a scale-down");
+        tracing::warn!(
+            error = format!("{error:#}"),
+            "cannot learn from Kubernetes whether this is a scale-down; assuming a restart, so the ingester may leave \
+             lines in its WAL"
+        );
         false
     })
 }

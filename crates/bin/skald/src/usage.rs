@@ -60,10 +60,14 @@ pub(crate) fn report(process: &Process, meter: Arc<Meter>) {
     let shutdown = CancellationToken::new();
     let clock = process.shared.clock.clone();
     let (step, lost) = match meter.kind() {
-        Kind::Usage => ("report usage", "the latest usage is lost, because no index gateway takes it"),
-        Kind::Refusals => {
-            ("report refusals", "the latest refusals are not recorded, because no index gateway takes them")
-        }
+        Kind::Usage => (
+            "report usage",
+            "cannot send the latest usage counts to an index gateway at shutdown; usage reports will lack them",
+        ),
+        Kind::Refusals => (
+            "report refusals",
+            "cannot send the latest refusals to an index gateway at shutdown; `skaldctl refusals` will lack them",
+        ),
     };
     let reporter = Reporter { meter, clock, gateways: gateways(Arc::clone(&process.shared)), pending: None };
     let state = (reporter, shutdown.clone());

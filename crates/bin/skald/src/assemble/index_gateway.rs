@@ -56,7 +56,10 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     process.lifecycle.add_drain_step("save usage", move || async move {
         shutdown.cancel();
         if let Err(error) = saving.await {
-            tracing::error!(%error, "saving usage failed");
+            tracing::error!(
+                %error,
+                "the task that saves usage ended abnormally; the latest counts of usage and refusals may be lost"
+            );
         }
     });
     let serving = Arc::clone(&gateway);

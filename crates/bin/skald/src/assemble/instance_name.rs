@@ -48,7 +48,10 @@ pub(super) fn stop_when_displaced(process: &Process, ingester: Arc<Ingester>, di
         }
         shared.fatal_error.get_or_init(|| format!("another ingester is named {}; {REMEDY}", shared.identity.id));
         if timeout(FLUSH_TIMEOUT, ingester.flush()).await.is_err() {
-            tracing::warn!("stops before everything is flushed; the write-ahead log keeps the rest");
+            tracing::warn!(
+                "another ingester has the same name, and this one stops before everything is flushed; keep its WAL \
+                 disk, which has the rest"
+            );
         }
         lifecycle.request_stop();
     });

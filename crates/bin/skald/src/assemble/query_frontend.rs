@@ -75,5 +75,12 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
 /// A file that all roles share may name a directory that only queriers have. A frontend starts without it.
 async fn open_cache(process: &Process) -> Option<Arc<dyn Cache>> {
     let opened = process.shared.cache(&process.lifecycle, &process.metrics).await;
-    opened.inspect_err(|error| tracing::warn!(error = format!("{error:#}"), "results are not cached")).ok()
+    opened
+        .inspect_err(|error| {
+            tracing::warn!(
+                error = format!("{error:#}"),
+                "cannot open the cache; the query frontend runs without a results cache"
+            )
+        })
+        .ok()
 }

@@ -20,7 +20,7 @@ pub(super) async fn render(shared: Arc<Shared>) -> Markup {
     let unknown = |cause: &str| Markup::paragraph(&format!("The refusals of the cluster are unknown: {cause}"));
     let tables = match timeout(TIMEOUT, read_refusals(&usage::gateways(shared), Vec::new())).await {
         Ok(Ok(tables)) => tables,
-        Ok(Err(error)) => return unknown(&format!("no index gateway of this version reports them. {error}")),
+        Ok(Err(error)) => return unknown(&format!("cannot fetch them from any index gateway: {error}")),
         Err(_) => return unknown("the index gateway does not answer in time."),
     };
     let rendering = blocking(move || {

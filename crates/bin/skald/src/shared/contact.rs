@@ -41,8 +41,9 @@ impl Shared {
     /// A process with the wrong bucket would become ready, and a rollout would then replace the good ones. So this blocks
     /// startup while the configured bucket lacks the cluster ID of the running members. An ingester checks its volume instead.
     pub(super) async fn await_own_bucket(&self, lifecycle: &Lifecycle) -> anyhow::Result<()> {
-        const REASON: &str = "storage_config names another store than the running members use: it lacks their cluster's id. \
-                              Set it back. To move a cluster, stop it and copy its bucket";
+        const REASON: &str = "storage_config names another store than the running members use: it lacks their \
+        cluster's id. This process does not start until you correct storage_config. To move a cluster, stop it and \
+        copy its bucket";
         let Some(roster) = self.roster.get().filter(|_| !self.config.roles().contains(&Role::Ingester)) else {
             return Ok(());
         };

@@ -30,7 +30,10 @@ pub(super) async fn start(
         Ok(clients) => clients,
         Err(error) if config.gossips() => {
             let error = format!("{error:#}");
-            tracing::error!(error, "the ring's store cannot be used, only gossip is");
+            tracing::error!(
+                error,
+                "cannot use the ring's key-value store; using only memberlist gossip: check common.ring.kvstore"
+            );
             lifecycle.add_dependency("common.ring.kvstore", move || Err(error.clone()));
             Vec::new()
         }
