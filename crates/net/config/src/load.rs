@@ -253,7 +253,7 @@ impl Inputs {
         if program == Program::Tool {
             config.target.clear();
         } else if config.target.is_empty() {
-            self.problems.push(Problem::new("", "target names no role"));
+            self.problems.push(Problem::new("", "target names no role; set it to all, or see -list-targets"));
         }
         let has_store = match &self.store {
             _ if backend_is_set => true,
@@ -268,7 +268,9 @@ impl Inputs {
             && !has_foreign_store
             && bucket(&config).is_none()
         {
-            let text = format!("schema_config: there is no object_store '{store}', see storage_config.backend");
+            let text = format!(
+                "schema_config: object_store '{store}' is not supported; choose a store with storage_config.backend"
+            );
             self.problems.push(Problem::new("", text));
         }
         let mut disabled = backends.apply(&mut config);

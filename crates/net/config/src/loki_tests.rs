@@ -147,7 +147,11 @@ fn dangerous_keys_are_rejected() {
         // Location of the data.
         ("", store("cos", "cos: {bucketnames: b}"), "line 4: storage_config.cos cannot be honoured"),
         ("", store("swift", "swift: {container_name: c}"), "storage_config.swift cannot"),
-        ("", store("alibabacloud", "filesystem: {}"), "line 2: schema_config: there is no object_store 'alibabacloud'"),
+        (
+            "",
+            store("alibabacloud", "filesystem: {}"),
+            "line 2: schema_config: object_store 'alibabacloud' is not supported",
+        ),
         ("", store("bos", "bos: {bucket_name: b}\n  aws: {bucketnames: old}"), "storage_config.bos cannot"),
         ("", "common: {storage: {swift: {container_name: c}}}".to_owned(), "common.storage.swift cannot"),
         ("", "storage_config: {object_store: {bos: {bucket: b}}}".to_owned(), "storage_config.object_store.bos cannot"),
@@ -214,8 +218,8 @@ fn replaced_keys_warn_with_their_replacement() {
         ("", "distributor: {kafka_writes_enabled: true}", "consumers of the topics get none"),
         ("", "limits_config: {max_querier_bytes_read: 1GB}", "see limits_config.max_query_bytes_read"),
         ("", "limits_config: {max_querier_bytes_read: 150GB, volume_enabled: true, unordered_writes: true}", ""),
-        ("", "server: {register_instrumentation: false}", "always there"),
-        ("", "ruler: {resend_delay: 1h, poll_interval: 1m0s}", "sent again every minute"),
+        ("", "server: {register_instrumentation: false}", "always enabled"),
+        ("", "ruler: {resend_delay: 1h, poll_interval: 1m0s}", "resent every minute"),
         (
             "",
             "table_manager: {retention_deletes_enabled: true, retention_period: 48h}",

@@ -115,7 +115,7 @@ impl Foreign {
 pub(crate) static UNNAMED_STORE: Foreign = replaced(
     "storage_config",
     "the store that schema_config names in storage_config.named_stores is used; earlier versions of Skald used this \
-     block, and what they stored lies there",
+     block, and the lines that they stored are still in its store",
 );
 
 /// Every entry, in the order of the file.
@@ -174,21 +174,21 @@ const ONE_RING: &str = "all components share one ring, see common.ring and membe
 const CACHE: &str = "all caches are configured in the cache block";
 const NO_SUCH_SETTING: &str = "the block has no such setting";
 const VERIFIED: &str = "certificates are always verified, see tls_ca_path and tls_server_name in the same block";
-const LATER: &str = "not part of this version";
-const CONSTANT: &str = "not configurable, a fixed value serves";
+const LATER: &str = "this version of Skald does not support the feature";
+const CONSTANT: &str = "not configurable: Skald's behaviour here is fixed";
 const NO_KAFKA: &str = "Kafka is not used between components; to consume topics, see the kafka block";
 const AGGREGATES: &str = "there are no __aggregated_metric__ streams: query the lines themselves";
-const CIPHERS: &str = "only suites with forward secrecy and authenticated encryption are spoken";
-const TLS_VERSIONS: &str = "TLS 1.2 and 1.3 are spoken";
-const PORT: &str = "other processes are told server.grpc_listen_port";
-const REQUEST_LOG: &str = "the fields of the log are fixed";
-const PATTERNS: &str = "patterns are found when somebody asks for them";
+const CIPHERS: &str = "only suites with forward secrecy and authenticated encryption are offered";
+const TLS_VERSIONS: &str = "TLS 1.2 and 1.3 are always supported";
+const PORT: &str = "the advertised port is always server.grpc_listen_port";
+const REQUEST_LOG: &str = "the fields of Skald's request log are fixed";
+const PATTERNS: &str = "patterns are detected at query time";
 const PARALLEL: &str = "see limits_config.max_query_parallelism";
 const OVERRIDES: &str = "a changed runtime_config.file takes effect within ten seconds";
-const MESSAGES: &str = "messages between services may have 128MB";
-const VARIANTS: &str = "queries with variants() are refused";
-const ONE_ENGINE: &str = "there is one engine";
-const FILTERS: &str = "every segment holds text filters, nothing needs building";
+const MESSAGES: &str = "gRPC messages between components have a fixed limit of 128MB";
+const VARIANTS: &str = "queries with variants() are rejected";
+const ONE_ENGINE: &str = "Skald has only one query engine";
+const FILTERS: &str = "every segment has built-in text filters, so no bloom filters need to be built";
 const RECORDED: &str = "recorded samples wait in ruler-wal below common.path_prefix, up to 256MB for each receiver";
 const GOSSIP: &str = "processes find each other in the ring, see memberlist.join_members and common.ring.kvstore";
 

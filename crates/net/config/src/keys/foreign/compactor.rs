@@ -6,10 +6,16 @@ const DELETES: &str = "delete requests are kept in the catalog";
 
 pub(super) const KEYS: &[Foreign] = &[
     harmless("compactor.compactor_ring", ONE_RING),
-    harmless("compactor.working_directory", "objects under way lie in compactor below common.path_prefix"),
+    harmless(
+        "compactor.working_directory",
+        "the compactor's temporary files are in the directory compactor below common.path_prefix",
+    ),
     harmless("compactor.apply_retention_interval", "retention is applied with every compaction"),
-    replaced("compactor.retention_delete_delay", "objects stay for two hours after nothing names them any more")
-        .unless(&["2h", "2h0m0s"]),
+    replaced(
+        "compactor.retention_delete_delay",
+        "objects are deleted two hours after the catalog stops referring to them",
+    )
+    .unless(&["2h", "2h0m0s"]),
     harmless("compactor.retention_delete_worker_count", CONSTANT),
     harmless("compactor.retention_table_timeout", CONSTANT),
     harmless("compactor.retention_backoff_config", CONSTANT),

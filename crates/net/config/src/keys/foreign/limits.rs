@@ -12,11 +12,14 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("limits_config.use_owned_stream_count", CONSTANT),
     replaced(
         "limits_config.allow_structured_metadata",
-        "it is always allowed, see limits_config.max_structured_metadata_size",
+        "structured metadata is always allowed, see limits_config.max_structured_metadata_size",
     )
     .unless(&["true"]),
-    replaced("limits_config.block_ingestion_status_code", "the status is 260, for which agents drop the lines")
-        .unless(&["260"]),
+    replaced(
+        "limits_config.block_ingestion_status_code",
+        "blocked pushes always get the status 260, on which agents drop the lines",
+    )
+    .unless(&["260"]),
     replaced(
         "limits_config.max_line_size_truncate_identifier",
         "lines that limits_config.max_line_size_truncate cuts get no such mark",
@@ -35,12 +38,18 @@ pub(super) const KEYS: &[Foreign] = &[
     replaced("limits_config.max_queriers_per_tenant", FAIR).unless(&["0"]),
     replaced("limits_config.max_queriers_per_user", FAIR).unless(&["0"]),
     replaced("limits_config.max_query_capacity", FAIR).unless(&["0"]),
-    replaced("limits_config.max_streams_matchers_per_query", "a selector may have 1000 matchers").unless(&["1000"]),
-    replaced("limits_config.volume_enabled", "log volumes are always there, Grafana asks for them").unless(&["true"]),
-    replaced("limits_config.volume_max_series", "an answer has the 1000 largest volumes").unless(&["1000"]),
+    replaced("limits_config.max_streams_matchers_per_query", "the limit is fixed at 1000 matchers in a selector")
+        .unless(&["1000"]),
+    replaced("limits_config.volume_enabled", "the log volume API is always enabled, because Grafana uses it")
+        .unless(&["true"]),
+    replaced(
+        "limits_config.volume_max_series",
+        "the limit is fixed: a volume query returns at most the 1000 largest series",
+    )
+    .unless(&["1000"]),
     harmless(
         "limits_config.max_cache_freshness_per_query",
-        "a cached result is used only while nothing was added to it",
+        "a cached result is used only while no lines have been added to its time range",
     ),
     harmless("limits_config.split_metadata_queries_by_interval", CONSTANT),
     harmless("limits_config.split_recent_metadata_queries_by_interval", CONSTANT),
@@ -59,7 +68,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("limits_config.shard_aggregations", PARALLEL),
     harmless(
         "limits_config.shard_streams.desired_rate",
-        "1536KB, or half of limits_config.per_stream_rate_limit if that is less",
+        "the rate is 1536KB, or half of limits_config.per_stream_rate_limit if that is less",
     )
     .unless(&["1536KB"]),
     harmless("limits_config.shard_streams.time_sharding_enabled", "lines are accepted in any order"),
@@ -69,7 +78,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("limits_config.per_tenant_override_period", OVERRIDES),
     replaced("limits_config.ruler_tenant_shard_size", "all rulers share the groups of every tenant").unless(&["0"]),
     replaced("limits_config.ruler_remote_write_disabled", "see ruler.remote_write.enabled").unless(&["false"]),
-    harmless("limits_config.ruler_enable_wal_replay", "what was not sent is always sent after a restart"),
+    harmless("limits_config.ruler_enable_wal_replay", "unsent remote-write samples are always sent after a restart"),
     replaced("limits_config.ruler_remote_write_url", "see limits_config.ruler_remote_write_config"),
     replaced("limits_config.ruler_remote_write_timeout", "see limits_config.ruler_remote_write_config")
         .unless(&["0s", "30s"]),
@@ -86,7 +95,7 @@ pub(super) const KEYS: &[Foreign] = &[
     replaced("limits_config.metric_aggregation_enabled", AGGREGATES).unless(&["false"]),
     replaced(
         "limits_config.pattern_persistence_enabled",
-        "there are no __pattern__ streams: patterns are found when somebody asks for them",
+        "there are no __pattern__ streams: patterns are detected at query time",
     )
     .unless(&["false"]),
     harmless("limits_config.pattern_persistence_granularity", PATTERNS),

@@ -6,7 +6,7 @@ use super::{
 };
 
 const SCHEDULERS: &str = "query schedulers are found in the ring";
-const WAITING_PARTS: &str = "32000 parts of queries of one tenant may wait";
+const WAITING_PARTS: &str = "the queue has a fixed limit of 32000 subqueries for each tenant";
 
 pub(super) const KEYS: &[Foreign] = &[
     harmless("query_engine", ONE_ENGINE),
@@ -19,12 +19,16 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("querier.query_partition_ingesters", NO_KAFKA),
     harmless("querier.per_request_limits_enabled", "the header X-Loki-Query-Limits always applies"),
     harmless("querier.engine.max_count_min_sketch_heap_size", CONSTANT),
-    harmless("querier.engine.max_look_back_period", "instant queries are metric queries"),
+    harmless(
+        "querier.engine.max_look_back_period",
+        "instant queries must be metric queries, which need no look-back period",
+    ),
     replaced("querier.engine.timeout", "see limits_config.query_timeout"),
     replaced("querier.engine.enable_multi_variant_queries", VARIANTS).unless(&["false"]),
     harmless("querier.engine_v2", ONE_ENGINE),
     harmless("querier.ingester_query_store_max_look_back_period", "every query asks ingesters and the store"),
-    harmless("frontend.compress_responses", "clients that accept gzip get it").unless(&["true"]),
+    harmless("frontend.compress_responses", "responses are always compressed for clients that accept gzip")
+        .unless(&["true"]),
     harmless("frontend.max_outstanding_per_tenant", WAITING_PARTS),
     replaced("frontend.max_body_size", CONSTANT).unless(&["10485760"]),
     harmless("frontend.query_stats_enabled", CONSTANT),
@@ -37,7 +41,7 @@ pub(super) const KEYS: &[Foreign] = &[
     replaced("frontend.log_query_request_headers", REQUEST_LOG),
     replaced("frontend.port", PORT).unless(&["0", "9095"]),
     dangerous("frontend.downstream_url", Condition::Incomplete, GOSSIP),
-    replaced("frontend.tail_tls_config", "live tails are passed on with the certificates of cluster_tls")
+    replaced("frontend.tail_tls_config", "live tails are proxied with the certificates of cluster_tls")
         .unless(&["false"]),
     harmless("frontend.encoding", CONSTANT).unless(&["protobuf"]),
     replaced("frontend.support_parquet_encoding", "results are never Parquet, see /loki/api/v1/export")

@@ -17,8 +17,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("ruler.rule_path", "rules are read without copies on disk"),
     replaced("ruler.poll_interval", "changed rules take effect within a minute").unless(&["1m", "1m0s", "60s"]),
     harmless("ruler.flush_period", "changed rules take effect within a minute"),
-    replaced("ruler.resend_delay", "alerts that go on firing are sent again every minute")
-        .unless(&["1m", "1m0s", "60s"]),
+    replaced("ruler.resend_delay", "firing alerts are always resent every minute").unless(&["1m", "1m0s", "60s"]),
     replaced("ruler.for_outage_tolerance", "alerts keep their state however long no ruler runs")
         .unless(&["1h", "1h0m0s"]),
     harmless(
@@ -27,8 +26,13 @@ pub(super) const KEYS: &[Foreign] = &[
     )
     .unless(&["true", "false"]),
     harmless("ruler.alertmanager_refresh_interval", "SRV records are looked up again every minute").unless(&["1m"]),
-    replaced("ruler.notification_queue_capacity", "10000 alerts may wait for each Alertmanager").unless(&["10000"]),
-    replaced("ruler.notification_timeout", "an Alertmanager may take ten seconds to answer").unless(&["10s"]),
+    replaced(
+        "ruler.notification_queue_capacity",
+        "the queue has a fixed capacity of 10000 alerts for each Alertmanager",
+    )
+    .unless(&["10000"]),
+    replaced("ruler.notification_timeout", "requests to Alertmanager have a fixed timeout of ten seconds")
+        .unless(&["10s"]),
     replaced("ruler.storage.type", RULES).unless(&["local"]),
     replaced("ruler.storage.s3", RULES),
     replaced("ruler.storage.gcs", RULES),
@@ -38,12 +42,12 @@ pub(super) const KEYS: &[Foreign] = &[
     replaced("ruler.storage.bos", RULES),
     replaced("ruler.storage.alibabacloud", RULES),
     harmless("ruler.storage.hedging", CONSTANT),
-    harmless("ruler.enable_sharding", "groups are always divided among the rulers there are").unless(&["true"]),
+    harmless("ruler.enable_sharding", "rule groups are always sharded among the running rulers").unless(&["true"]),
     harmless("ruler.sharding_strategy", "all rulers share the groups of every tenant")
         .unless(&["default", "shuffle-sharding"]),
-    replaced("ruler.sharding_algo", "groups are divided whole").unless(&["by-group"]),
+    replaced("ruler.sharding_algo", "rules are always sharded by group").unless(&["by-group"]),
     harmless("ruler.search_pending_for", CONSTANT),
-    harmless("ruler.enable_alertmanager_v2", "the second version of the interface is the only one").unless(&["true"]),
+    harmless("ruler.enable_alertmanager_v2", "Alertmanager's API v2 is always used").unless(&["true"]),
     harmless("ruler.ring", ONE_RING),
     replaced("ruler.for_grace_period", "a restart does not prolong the `for` of an alert").unless(&["10m", "10m0s"]),
     replaced("ruler.query_stats_enabled", "see the metrics loki_prometheus_rule_*").unless(&["false"]),
@@ -55,15 +59,15 @@ pub(super) const KEYS: &[Foreign] = &[
     dangerous(
         "ruler.evaluation.query_frontend.tls_enabled",
         Condition::Always,
-        "write https:// in front of ruler.evaluation.query_frontend.address in its place",
+        "remove it, and begin ruler.evaluation.query_frontend.address with https://",
     ),
     replaced("ruler.evaluation.query_frontend.tls_*", "query frontends are asked with the certificates of cluster_tls")
         .unless(&["false"]),
     harmless("ruler.evaluation.query_frontend.*", "query frontends are asked over HTTP"),
-    harmless("ruler.wal_cleaner", "what was sent is removed at once"),
+    harmless("ruler.wal_cleaner", "samples are removed from the ruler's WAL as soon as they are sent"),
     harmless("ruler.wal", RECORDED),
     harmless("ruler.remote_write.wal", RECORDED),
-    harmless("ruler.remote_write.wal_cleaner", "what was sent is removed at once"),
+    harmless("ruler.remote_write.wal_cleaner", "samples are removed from the ruler's WAL as soon as they are sent"),
     replaced(
         "ruler.remote_write.add_org_id_header",
         "X-Scope-OrgID says whose rules recorded the samples, unless a client's headers name another",

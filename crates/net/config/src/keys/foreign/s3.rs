@@ -8,7 +8,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("storage_config.s3.dualstack_enabled", CONSTANT),
     harmless(
         "storage_config.s3.native_aws_auth_enabled",
-        "without keys the environment and the instance's role are asked",
+        "without access keys, credentials come from the environment or the instance's role",
     ),
     harmless("storage_config.s3.part_size", CONSTANT),
     harmless("storage_config.s3.max_retries", CONSTANT),

@@ -8,17 +8,24 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("internal_server", "status pages share the HTTP port"),
     replaced("server.http_listen_network", "see server.http_listen_address").unless(&["tcp"]),
     replaced("server.grpc_listen_network", "see server.grpc_listen_address").unless(&["tcp"]),
-    replaced("server.http_listen_conn_limit", "the limit follows from the memory and the open files of the process")
-        .unless(&["0"]),
-    replaced("server.grpc_listen_conn_limit", "the limit follows from the memory and the open files of the process")
-        .unless(&["0"]),
+    replaced(
+        "server.http_listen_conn_limit",
+        "the connection limit is derived from the process's limits on memory and open files",
+    )
+    .unless(&["0"]),
+    replaced(
+        "server.grpc_listen_conn_limit",
+        "the connection limit is derived from the process's limits on memory and open files",
+    )
+    .unless(&["0"]),
     harmless("server.http_server_read_timeout", CONSTANT),
     harmless("server.http_server_read_header_timeout", CONSTANT),
     harmless("server.http_server_write_timeout", "see limits_config.query_timeout"),
     replaced("server.tls_cipher_suites", CIPHERS),
     replaced(
         "cluster_tls.insecure_skip_verify",
-        "certificates are always verified: set cluster_tls.server_name to a name that those of all processes have",
+        "certificates are always verified: set cluster_tls.server_name to a name that is in the certificate of every \
+         process",
     )
     .unless(&["false"]),
     replaced("server.proxy_protocol_enabled", LATER).unless(&["false"]),

@@ -2,7 +2,8 @@
 
 use super::{CACHE, CONSTANT, Condition, FILTERS, Foreign, GOSSIP, LATER, dangerous, harmless, replaced};
 
-const NO_SUCH_STORE: &str = "Skald has no such store, and its lines would go to the local disk: name the bucket in storage_config.s3 if the service has an S3 interface, and choose it by storage_config.backend";
+const NO_SUCH_STORE: &str = "Skald does not support this store, and lines would go to the local disk: name the bucket \
+in storage_config.s3 if the service has an S3 interface, and choose it by storage_config.backend";
 
 pub(super) const KEYS: &[Foreign] = &[
     dangerous("storage_config.tsdb_shipper.index_gateway_client.server_address", Condition::Incomplete, GOSSIP),
@@ -21,13 +22,14 @@ pub(super) const KEYS: &[Foreign] = &[
         "storage_config.congestion_control",
         "the request rate always adapts to the store, see storage_config.max_requests_per_second",
     ),
-    harmless("storage_config.named_stores", "the one that schema_config names last is used"),
-    harmless("storage_config.use_thanos_objstore", "both forms of the blocks are read").unless(&["true", "false"]),
+    harmless("storage_config.named_stores", "the named store that schema_config names last is used"),
+    harmless("storage_config.use_thanos_objstore", "both Loki's older storage blocks and object_store are read")
+        .unless(&["true", "false"]),
     dangerous("storage_config.object_store.swift", Condition::NoStore, NO_SUCH_STORE),
     dangerous("storage_config.object_store.alibaba", Condition::NoStore, NO_SUCH_STORE),
     dangerous("storage_config.object_store.bos", Condition::NoStore, NO_SUCH_STORE),
     dangerous("storage_config.object_store.cos", Condition::NoStore, NO_SUCH_STORE),
-    harmless("storage_config.object_store", "of its blocks s3, gcs, azure and filesystem are read"),
+    harmless("storage_config.object_store", "only its blocks s3, gcs, azure and filesystem are read"),
     dangerous("storage_config.swift", Condition::NoStore, NO_SUCH_STORE),
     dangerous("storage_config.alibabacloud", Condition::NoStore, NO_SUCH_STORE),
     dangerous("storage_config.bos", Condition::NoStore, NO_SUCH_STORE),

@@ -29,10 +29,10 @@ pub(super) const KEYS: &[Foreign] = &[
     replaced("distributor.default_policy_stream_mappings", LATER),
     harmless("ingester.lifecycler.ring", ONE_RING),
     harmless("ingester.lifecycler.num_tokens", "every ingester has the same number of tokens, spread evenly"),
-    harmless("ingester.lifecycler.tokens_file_path", "the place in the ring is remembered in ingester.wal.dir"),
+    harmless("ingester.lifecycler.tokens_file_path", "the ring tokens are stored in ingester.wal.dir"),
     harmless(
         "ingester.lifecycler.min_ready_duration",
-        "three heartbeats (15s), for others to see the ingester; nothing for a single process",
+        "an ingester waits three heartbeats (15s) for other processes to see it; a single process does not wait",
     ),
     harmless("ingester.lifecycler.observe_period", CONSTANT),
     harmless("ingester.lifecycler.join_after", CONSTANT),
@@ -56,8 +56,11 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("ingester.query_store_max_look_back_period", "every query asks ingesters and the store"),
     harmless("ingester.max_dropped_streams", CONSTANT),
     harmless("ingester.delegate_stream_limits_enabled", CONSTANT),
-    harmless("ingester.max_transfer_retries", "who leaves flushes, and hands nothing over"),
-    harmless("ingester.shutdown_marker_path", "the marker lies in ingester.wal.dir"),
+    harmless(
+        "ingester.max_transfer_retries",
+        "an ingester that leaves flushes its lines, and transfers none to other ingesters",
+    ),
+    harmless("ingester.shutdown_marker_path", "the shutdown marker is in ingester.wal.dir"),
     harmless("ingester.owned_streams_check_interval", CONSTANT),
     harmless("ingester.tee", NO_KAFKA),
     replaced("ingester.kafka_ingestion.enabled", NO_KAFKA).unless(&["false"]),
@@ -66,6 +69,6 @@ pub(super) const KEYS: &[Foreign] = &[
     replaced("ingester.wal.enabled", "the write-ahead log is always on, and needs room in ingester.wal.dir")
         .unless(&["true"]),
     harmless("ingester.wal.replay_memory_ceiling", "replay holds at most 256MB of rows"),
-    harmless("ingester.wal.checkpoint_duration", "the log needs no checkpoints"),
+    harmless("ingester.wal.checkpoint_duration", "the WAL needs no checkpoints"),
     harmless("ingester.wal.flush_on_shutdown", "ingesters flush when they leave"),
 ];
