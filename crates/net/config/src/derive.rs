@@ -48,19 +48,20 @@ pub(crate) fn bucket(config: &Config) -> Option<Backend> {
 pub(crate) fn hints(config: &Config) -> Vec<Problem> {
     let mut hints = Vec::new();
     if config.is_standalone() && config.common.replication_factor > 1 {
-        let text = "memberlist.join_members names nobody: alone, a process cannot meet common.replication_factor, and \
-                    pushes fail; leave it out, or set it to 1";
+        let text = "memberlist.join_members is empty, and a single process cannot meet common.replication_factor, so \
+                    pushes fail; list the other members, or set common.replication_factor to 1";
         hints.push(Problem::new("", text));
     }
     if config.is_standalone() && config.needs_other_roles() {
-        let text = "memberlist.join_members names nobody: without the roles of others this process serves little";
+        let text = "memberlist.join_members is empty, but this target needs roles that run in other processes; list \
+                    them there, or use -target=all";
         hints.push(Problem::new("", text));
     }
     let store = &config.storage_config;
     if store.backend == Backend::S3
         && let [first, _, ..] = store.s3.bucketnames.as_slice()
     {
-        let text = format!("storage_config.s3.bucketnames names several buckets: everything lies in '{first}'");
+        let text = format!("storage_config.s3.bucketnames names several buckets: only the first, '{first}', is used");
         hints.push(Problem::new("", text));
     }
     let limits = &config.limits_config;

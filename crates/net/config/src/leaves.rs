@@ -68,7 +68,7 @@ fn in_plain_words(error: &str) -> String {
         "u8" => "a whole number from 0 to 255",
         "u16" => "a whole number from 0 to 65535",
         "u32" => "a whole number without a unit, from 0 to 4294967295",
-        "u64" | "usize" => "a whole number without a unit, from 0 on",
+        "u64" | "usize" => "a whole number without a unit, 0 or greater",
         other => other,
     };
     format!("{start}expected {expected}")

@@ -268,7 +268,7 @@ fn every_problem_names_its_location() {
         (
             "",
             "ruler: {remote_write: {clients: {a: {url: 'http://a', write_relabel_configs: [{}]}}}}",
-            &["relabelling step 1: target_label: '' is no label name"],
+            &["relabelling step 1: target_label: '' is not a valid label name"],
         ),
         (
             "",
@@ -284,7 +284,7 @@ fn every_problem_names_its_location() {
             "storage_config: {gcs: {bucket_name: b}}",
             &["c.yaml line 1: storage_config.gcs.bucket_name: 'b' must have"],
         ),
-        ("", "storage_config: {gcs: {bucket_name: '${BUCKET}'}}", &["gcs.bucket_name: '${BUCKET}' has more than"]),
+        ("", "storage_config: {gcs: {bucket_name: '${BUCKET}'}}", &["gcs.bucket_name: '${BUCKET}' may contain only"]),
         (
             "",
             "storage_config: {backend: azure}",
@@ -306,7 +306,7 @@ fn every_problem_names_its_location() {
             "target: all\nschema_config:\n  configs: [{object_store: s3}]",
             &["c.yaml line 3: storage_config.s3.bucketnames must be set"],
         ),
-        ("", "server:\n  log_level: info\n  log_level: debug", &["c.yaml line 3: 'log_level' stands twice"]),
+        ("", "server:\n  log_level: info\n  log_level: debug", &["c.yaml line 3: 'log_level' appears twice"]),
         ("", "server: {http_listen_port: 9095}", &["must differ"]),
         (
             "",
@@ -330,7 +330,7 @@ fn every_problem_names_its_location() {
             assert!(error.contains(text), "{flags} {file}:\n{error}\nlacks {text}");
         }
     }
-    assert!(load("-config.file=none.txt,none.json", "").unwrap_err().contains("none of these exists"));
+    assert!(load("-config.file=none.txt,none.json", "").unwrap_err().contains("none of these files exists"));
 }
 
 #[test]

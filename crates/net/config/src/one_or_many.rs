@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 /// One text or a list. Unlike other lists, a text is not split at commas, which it may contain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged, expecting = "must be a text or a list of texts; put numbers in a list in quotes")]
+#[serde(untagged, expecting = "must be a string or a list of strings; put numbers in a list in quotes")]
 pub enum OneOrMany {
     /// An empty text stands for none.
     One(String),

@@ -150,7 +150,9 @@ impl Reader<'_> {
             let tenant = match TenantId::new(name) {
                 Ok(tenant) if seen.insert(tenant.clone()) => tenant,
                 Ok(tenant) => {
-                    self.walk.problems.push(Problem::new(location, format!("tenant '{tenant}' stands twice")));
+                    self.walk
+                        .problems
+                        .push(Problem::new(location, format!("tenant '{tenant}' is listed twice; merge its blocks")));
                     continue;
                 }
                 Err(error) => {

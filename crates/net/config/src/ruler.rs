@@ -36,13 +36,17 @@ pub(crate) fn choose_rules_directory(ruler: &mut RulerConfig, ineffective: &[Ine
 pub(crate) fn webhook_hint(ruler: &RulerConfig) -> Option<Problem> {
     let receivers = &ruler.alertmanager;
     let format = format_of(receivers.webhook_url.reveal())?;
-    let text = format!("ruler.webhook_url names a service that may refuse alerts: set ruler.webhook_format: {format}");
+    let text = format!(
+        "ruler.webhook_url names a service that may reject alerts in Alertmanager's format: set \
+         ruler.webhook_format: {format}"
+    );
     (receivers.webhook_format == WebhookFormat::Alertmanager).then(|| Problem::new("", text))
 }
 
 /// The warning about an `external_url` that is not used. An error would stop all roles, since they share the file.
 pub(crate) fn link_hint(ruler: &RulerConfig) -> Option<Problem> {
-    let text = "ruler.external_url is no URL such as https://grafana.example.com, so alerts link to the web UI";
+    let text = "ruler.external_url is not a URL such as https://grafana.example.com, so alerts link to Skald's web UI \
+    instead";
     (!ruler.external_url.is_empty() && ruler.grafana_url().is_none()).then(|| Problem::new("", text))
 }
 
@@ -114,7 +118,10 @@ mod tests {
         for url in good.into_iter().chain(bad) {
             let loaded = load("-config.file=c.yaml", &format!("ruler: {{external_url: '{url}'}}")).unwrap();
             assert_eq!(loaded.config.ruler.grafana_url(), good.contains(&url).then_some(url));
-            assert_warnings(&loaded, if good.contains(&url) { &[] } else { &["line 1: ruler.external_url is no URL"] });
+            assert_warnings(
+                &loaded,
+                if good.contains(&url) { &[] } else { &["line 1: ruler.external_url is not a URL"] },
+            );
         }
     }
 
@@ -161,8 +168,8 @@ mod tests {
         assert_eq!(config.ruler.alertmanager.webhook_headers["Authorization"].reveal(), "Bearer hunter2");
         assert!(!as_yaml(&config).contains("hunter2"));
         for (ruler, expect) in [
-            ("webhook_headers: {'A b': hunter2}", "'A b' is no valid HTTP header"),
-            ("webhook_headers: {A: \"hunter2\\n\"}", "'A' is no valid HTTP header"),
+            ("webhook_headers: {'A b': hunter2}", "'A b' has an invalid HTTP header"),
+            ("webhook_headers: {A: \"hunter2\\n\"}", "'A' has an invalid HTTP header"),
             ("webhook_format: irc", "expected one of `alertmanager`, `slack`"),
             ("search_page_url: logs.example", "ruler.search_page_url must be"),
         ] {

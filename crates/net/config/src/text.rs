@@ -28,7 +28,7 @@ pub(crate) fn first_existing(
     }
     match files {
         [] => Ok(None),
-        _ => Err(ConfigError::one("flag -config.file", format!("none of these exists: {}", files.join(", ")))),
+        _ => Err(ConfigError::one("flag -config.file", format!("none of these files exists: {}", files.join(", ")))),
     }
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn parse_yaml(file: &str, text: &str) -> Result<Value, ConfigError> {
         if let Some(key) = duplicate_key(&reason)
             && let Some((first, again)) = Lines::new(text).duplicate(key)
         {
-            let text = format!("'{key}' stands twice in its block, first on line {first}");
+            let text = format!("'{key}' appears twice in its block, first on line {first}");
             return ConfigError::one(format!("{file} line {again}"), text);
         }
         match error.location() {
@@ -76,8 +76,8 @@ mod tests {
     #[test]
     fn errors_name_their_line() {
         for (text, expect) in [
-            ("a: 1\nb: 2\na: 3\n", "c.yaml line 3: 'a' stands twice in its block, first on line 1"),
-            ("a:\n  29: {}\n  b: {}\n  29: {}\n", "c.yaml line 4: '29' stands twice in its block, first on line 2"),
+            ("a: 1\nb: 2\na: 3\n", "c.yaml line 3: 'a' appears twice in its block, first on line 1"),
+            ("a:\n  29: {}\n  b: {}\n  29: {}\n", "c.yaml line 4: '29' appears twice in its block, first on line 2"),
             ("a:\n  b: {c: 1, c: 2}\n", "c.yaml line 2: "),
             ("a: 1\nb: [\n", "c.yaml line "),
         ] {

@@ -46,7 +46,7 @@ frontend: {grpc_client_config: {tls_enabled: false, tls_cert_path: /unused, max_
 
     let other = "-ingester.client.tls-server-name=i";
     let error = load(&format!("-config.file=c.yaml {other}"), file).unwrap_err();
-    assert!(error.contains("all calls share one: set cluster_tls.server_name"), "{error}");
+    assert!(error.contains("share one TLS configuration: set cluster_tls.server_name"), "{error}");
     assert_eq!(loaded(other, &format!("{file}cluster_tls: {{server_name: s}}")).config.cluster_tls, expect);
 }
 

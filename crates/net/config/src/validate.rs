@@ -159,7 +159,10 @@ impl Config {
         let webhook = &ruler.alertmanager.webhook_url;
         check(webhook.is_empty() || is_url(webhook.reveal()), "ruler.webhook_url must begin with http:// or https://");
         for (name, value) in &ruler.alertmanager.webhook_headers {
-            check(is_header(name, value.reveal()), &format!("ruler.webhook_headers: '{name}' is no valid HTTP header"));
+            check(
+                is_header(name, value.reveal()),
+                &format!("ruler.webhook_headers: '{name}' has an invalid HTTP header name or value"),
+            );
         }
         check(
             is_proxy_url(&ruler.search_page_url),

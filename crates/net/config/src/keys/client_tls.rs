@@ -52,7 +52,10 @@ pub(crate) fn merge(leaves: &mut Vec<Leaf>, problems: &mut Vec<Problem>) {
             Some(other) if other.value == leaf.value || rest.iter().any(|own| own.path == leaf.path) => {}
             Some(other) => {
                 let (first, canonical) = (&other.written, leaf.path.join("."));
-                let text = format!("{} differs from {first}, and all calls share one: set {canonical}", leaf.written);
+                let text = format!(
+                    "{} differs from {first}, but all gRPC clients share one TLS configuration: set {canonical}",
+                    leaf.written
+                );
                 problems.push(Problem::new(leaf.location, text));
             }
         }

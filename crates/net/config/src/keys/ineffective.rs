@@ -85,7 +85,7 @@ impl Condition {
     const fn remark(self) -> &'static str {
         match self {
             Self::Always | Self::NoStore | Self::ClearGossip => "",
-            Self::Incomplete => "; with neither, this process would not find the roles that it lacks",
+            Self::Incomplete => "; set one of them, or this process cannot find the roles that run in other processes",
         }
     }
 }

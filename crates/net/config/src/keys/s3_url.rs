@@ -12,7 +12,10 @@ const FORM: &str = "is not of the form s3://key:secret@region/bucket or http://k
 /// A description of the problem, to be appended to the setting's name.
 pub(crate) fn settings(url: &str) -> Result<Option<Vec<(&'static str, String)>>, &'static str> {
     if url.contains("${") {
-        return Err("holds a variable that nobody filled in: -config.expand-env=true does");
+        return Err(
+            "contains an unexpanded ${…} variable: pass -config.expand-env=true (skaldctl: --config.expand-env, or \
+             --expand-env for Loki's file in an import)",
+        );
     }
     let (scheme, rest) = match url.split_once("://") {
         Some(("inmemory", _)) => return Ok(None),

@@ -38,7 +38,7 @@ fn s3(found: &mut Found<'_>, s3: &S3Config) {
     let path = "storage_config.s3.";
     let has_keys = !s3.access_key_id.is_empty();
     if has_keys {
-        off!(found, path, s3, [sts_endpoint], "beside access_key_id");
+        off!(found, path, s3, [sts_endpoint], "while access_key_id is set");
     } else {
         off!(found, path, s3, [session_token], "without access_key_id");
     }
@@ -65,7 +65,7 @@ fn s3(found: &mut Found<'_>, s3: &S3Config) {
 fn azure(found: &mut Found<'_>, azure: &AzureConfig) {
     let path = "storage_config.azure.";
     if !azure.connection_string.is_empty() {
-        let reason = "beside connection_string";
+        let reason = "while connection_string is set";
         off!(found, path, azure, [environment, account_name, account_key, endpoint_suffix, user_assigned_id], reason);
         off!(found, path, azure, [use_managed_identity, use_federated_token, use_service_principal], reason);
     } else if azure.use_federated_token || azure.use_service_principal {
@@ -74,10 +74,10 @@ fn azure(found: &mut Found<'_>, azure: &AzureConfig) {
             path,
             azure,
             [account_key, user_assigned_id],
-            "beside use_federated_token or use_service_principal"
+            "while use_federated_token or use_service_principal is set"
         );
     } else if azure.use_managed_identity || !azure.user_assigned_id.is_empty() {
-        off!(found, path, azure, [account_key], "beside use_managed_identity or user_assigned_id");
+        off!(found, path, azure, [account_key], "while use_managed_identity or user_assigned_id is set");
     }
     if !azure.use_service_principal {
         off!(found, path, azure, [client_id, client_secret, tenant_id], "while use_service_principal is false");
@@ -90,7 +90,11 @@ fn ring_stores(found: &mut Found<'_>, config: &Config) {
     if kvstore.store != "multi" {
         off!(found, path, kvstore, [multi], "unless the store is multi");
         if config.gossips() && !selected.is_empty() {
-            found.add(path, "store", "beside memberlist.join_members: only gossip is used, unless the store is multi");
+            found.add(
+                path,
+                "store",
+                "while memberlist.join_members is set: only gossip is used, unless the store is multi",
+            );
         }
     }
     if selected.is_empty() {
@@ -133,7 +137,7 @@ fn memcached(found: &mut Found<'_>, path: &str, memcached: &MemcachedConfig) {
         off!(found, path, memcached, [service, max_item_size], "without addresses or host");
         off!(found, path, &memcached.tls, [tls_enabled], "without addresses or host");
     } else if memcached.addresses.iter().any(|address| !address.is_empty()) {
-        off!(found, path, memcached, [host, service], "beside addresses");
+        off!(found, path, memcached, [host, service], "while addresses is set");
     }
     if !memcached.tls.tls_enabled {
         without_tls(found, path, &memcached.tls);

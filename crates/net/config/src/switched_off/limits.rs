@@ -9,7 +9,7 @@ pub(super) fn check(found: &mut Found<'_>, path: &str, limits: &Limits, config: 
     if !config.compactor.retention_enabled {
         off!(found, path, limits, [retention_period, retention_stream, retention_size], WITHOUT_RETENTION);
         if limits.deletion_mode == DeletionMode::FilterOnly {
-            found.add(path, "deletion_mode", "on new requests while compactor.retention_enabled is false");
+            found.add(path, "deletion_mode", "on new delete requests while compactor.retention_enabled is false");
         }
     }
     pushes(found, path, limits);

@@ -28,7 +28,7 @@ pub(super) fn check(found: &mut Found<'_>, config: &Config) {
         found.add("compactor.", "segment_format", "with the value 1: format 1 is still read, but format 2 is written");
     }
     if !config.common.instance_addr.is_empty() {
-        off!(found, "common.", &config.common, [instance_interface_names], "beside common.instance_addr");
+        off!(found, "common.", &config.common, [instance_interface_names], "while common.instance_addr is set");
     }
     if !config.gossips() {
         off!(
@@ -65,7 +65,13 @@ fn tls(found: &mut Found<'_>, config: &Config) {
         [("server.http_tls_config.", &server.http_tls_config), ("server.grpc_tls_config.", &server.grpc_tls_config)]
     {
         if !port.client_auth_type.verifies() {
-            off!(found, path, port, [client_ca_file, client_ca], "on clients while client_auth_type verifies nothing");
+            off!(
+                found,
+                path,
+                port,
+                [client_ca_file, client_ca],
+                "on clients while client_auth_type does not verify their certificates"
+            );
         }
     }
 }

@@ -12,13 +12,13 @@ pub(super) fn check(found: &mut Found<'_>, config: &Config) {
     if ruler.external_url.is_empty() {
         off!(found, "ruler.", ruler, [datasource_uid], "without ruler.external_url");
     } else {
-        off!(found, "ruler.", ruler, [search_page_url], "beside ruler.external_url");
+        off!(found, "ruler.", ruler, [search_page_url], "while ruler.external_url is set");
     }
     if ruler.enabled_tenants.iter().any(|tenant| !tenant.is_empty() && ruler.disabled_tenants.contains(tenant)) {
         found.add("ruler.", "enabled_tenants", "on the tenants that are also in ruler.disabled_tenants");
     }
     if config.limits_config.ruler_alertmanager_config.is_some() {
-        let reason = "beside limits_config.ruler_alertmanager_config";
+        let reason = "while limits_config.ruler_alertmanager_config is set";
         off!(found, "ruler.", &ruler.alertmanager, [alertmanager_url, webhook_url], reason);
     }
     alert_receivers(found, "ruler.", &ruler.alertmanager);
@@ -45,12 +45,12 @@ fn alertmanager_client(found: &mut Found<'_>, path: &str, client: &AlertmanagerC
     if client.basic_auth_username.is_empty() {
         off!(found, path, client, [basic_auth_password], "without basic_auth_username");
         if !client.credentials_file.as_os_str().is_empty() {
-            off!(found, path, client, [credentials], "beside credentials_file");
+            off!(found, path, client, [credentials], "while credentials_file is set");
         } else if client.credentials.is_empty() && !matches!(client.scheme.as_str(), "" | "Bearer") {
             found.add(path, "type", "without credentials or credentials_file");
         }
     } else {
-        off!(found, path, client, [credentials, credentials_file], "beside basic_auth_username");
+        off!(found, path, client, [credentials, credentials_file], "while basic_auth_username is set");
     }
     if !has_tls {
         let reason = "while alertmanager_url uses plain HTTP";
@@ -76,14 +76,14 @@ pub(super) fn sample_receivers(
     for (name, target) in targets {
         let path = &format!("{key}.{name}.");
         if let Some(login) = &target.basic_auth {
-            off!(found, path, target, [authorization], "beside basic_auth");
+            off!(found, path, target, [authorization], "while basic_auth is set");
             if !login.password_file.as_os_str().is_empty() {
-                off!(found, &format!("{path}basic_auth."), login, [password], "beside password_file");
+                off!(found, &format!("{path}basic_auth."), login, [password], "while password_file is set");
             }
         } else if let Some(token) =
             target.authorization.as_ref().filter(|it| !it.credentials_file.as_os_str().is_empty())
         {
-            off!(found, &format!("{path}authorization."), token, [credentials], "beside credentials_file");
+            off!(found, &format!("{path}authorization."), token, [credentials], "while credentials_file is set");
         }
         let Some(tls) = &target.tls_config else { continue };
         let path = &format!("{path}tls_config.");

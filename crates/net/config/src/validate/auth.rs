@@ -26,7 +26,10 @@ impl Config {
             jwt.scopes.iter().all(|scope| !scope.is_empty() && scope.bytes().all(is_of_scope)),
             "auth.jwt.scopes must be a list of words without spaces, quotes and backslashes",
         );
-        check(!audiences.is_empty(), "auth.jwt.audience must be set, or tokens for other programs would pass");
+        check(
+            !audiences.is_empty(),
+            "auth.jwt.audience must be set, or tokens issued for other applications would be accepted",
+        );
         check(
             jwt.jwks_file.as_os_str().is_empty() != jwt.jwks_url.is_empty(),
             "exactly one of auth.jwt.jwks_file and auth.jwt.jwks_url must be set",

@@ -68,7 +68,11 @@ impl Config {
                 "auth guards only the HTTP port: anybody who reaches the gRPC port can read and write as every tenant; \
                  set cluster_tls",
             ),
-            (!is_strict, "server.tls_transition is set: all ports still take clear text from anybody"),
+            (
+                !is_strict,
+                "server.tls_transition is set: all ports still take clear text from anybody; remove it once every \
+                 process and client uses TLS",
+            ),
             (
                 is_closed && !has_keys && self.gossips(),
                 "cluster_tls.enabled does not cover gossip, which is open to anybody: set memberlist.keys_file",
@@ -80,7 +84,8 @@ impl Config {
             ),
             (
                 is_strict && server.http_tls_config.has_cert() && self.frontend.tail_proxy_url.starts_with("http://"),
-                "frontend.tail_proxy_url begins with http://, which queriers with server.http_tls_config refuse",
+                "frontend.tail_proxy_url begins with http://, which queriers with server.http_tls_config reject, so \
+                 live tails fail; use https://",
             ),
         ];
         hints.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text).collect()
@@ -89,7 +94,10 @@ impl Config {
 
 fn validate_port(block: &str, port: &PortTlsConfig, check: &mut impl FnMut(bool, &str)) {
     let mut is_given = |name: &str, file: &Path, is_inline: bool| {
-        check(!(is_set(file) && is_inline), &format!("{block}.{name}_file and {block}.{name} exclude each other"));
+        check(
+            !(is_set(file) && is_inline),
+            &format!("{block}.{name}_file and {block}.{name} exclude each other; set only one"),
+        );
         is_set(file) || is_inline
     };
     let has_cert = is_given("cert", &port.cert_file, !port.cert.is_empty());

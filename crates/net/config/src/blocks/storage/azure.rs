@@ -90,11 +90,11 @@ impl AzureConfig {
         let letters = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
         check(
             self.account_name.bytes().all(letters),
-            &format!(".account_name: '{}' has more than small letters and digits", self.account_name),
+            &format!(".account_name: '{}' may contain only lowercase letters and digits", self.account_name),
         );
         let container = &self.container_name;
         let named = container.bytes().all(|b| letters(b) || b == b'-' || b == b'$');
-        check(named, &format!(".container_name: '{container}' has more than small letters, digits and hyphens"));
+        check(named, &format!(".container_name: '{container}' may contain only lowercase letters, digits and hyphens"));
         check(
             container.is_empty() || (3..=63).contains(&container.len()),
             &format!(".container_name: '{container}' must have 3 to 63 characters"),
@@ -104,8 +104,8 @@ impl AzureConfig {
         check(
             host,
             &format!(
-                ".endpoint_suffix: '{suffix}' is not the end of a host's name, such as blob.core.windows.net; \
-                 the URL of an emulator belongs into connection_string, as BlobEndpoint"
+                ".endpoint_suffix: '{suffix}' is not a domain suffix such as blob.core.windows.net; the URL of an \
+                 emulator belongs in connection_string, as BlobEndpoint"
             ),
         );
         problems

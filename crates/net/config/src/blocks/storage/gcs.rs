@@ -33,8 +33,8 @@ impl GcsConfig {
         let named = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || matches!(b, b'-' | b'_' | b'.');
         if !bucket.bytes().all(named) {
             problems.push(format!(
-                "storage_config.gcs.bucket_name: '{bucket}' has more than small letters, digits, hyphens, underscores \
-                 and dots"
+                "storage_config.gcs.bucket_name: '{bucket}' may contain only lowercase letters, digits, hyphens, \
+                 underscores and dots"
             ));
         }
         problems

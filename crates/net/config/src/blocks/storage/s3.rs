@@ -134,12 +134,14 @@ impl S3Config {
             check(!is_unexpanded(value), setting, &format!(" {UNEXPANDED}"));
             // A password may contain any character except control characters.
             let clean = !value.contains(char::is_control);
-            check(clean, setting, " holds a line break or another character that no key has");
+            check(clean, setting, " contains a line break or another control character; remove it");
         }
         let class = &self.storage_class;
         let is_valid = class.bytes().all(|b| b.is_ascii_uppercase() || b.is_ascii_digit() || b == b'_');
         check(is_valid, ".storage_class", " must be a name such as STANDARD_IA");
-        let text = format!(" '{class}' is an archive, whose objects cannot be read at once");
+        let text = format!(
+            " '{class}' is an archive class, whose objects queries cannot read; choose one such as STANDARD_IA"
+        );
         check(!ARCHIVES.contains(&class.as_str()), ".storage_class", &text);
         self.sse.check(&mut check);
         self.http_config.check(&mut check);
@@ -148,7 +150,8 @@ impl S3Config {
 }
 
 /// Message about an unexpanded variable in a setting.
-const UNEXPANDED: &str = "holds a variable that nobody filled in: -config.expand-env=true does";
+const UNEXPANDED: &str = "contains an unexpanded ${…} variable: pass -config.expand-env=true (skaldctl: \
+--config.expand-env, or --expand-env for Loki's file in an import)";
 
 /// Whether `text` contains an unexpanded variable.
 fn is_unexpanded(text: &str) -> bool {
@@ -161,7 +164,7 @@ fn is_name(text: &str) -> bool {
 }
 
 fn not_a_name(text: &str) -> &'static str {
-    if is_unexpanded(text) { UNEXPANDED } else { "may hold letters, digits, dots, dashes and underscores" }
+    if is_unexpanded(text) { UNEXPANDED } else { "may contain only letters, digits, dots, dashes and underscores" }
 }
 
 #[cfg(test)]
@@ -186,14 +189,17 @@ mod tests {
         let class = |name: &str| S3Config { storage_class: name.to_owned(), ..good.clone() };
         for (settings, expect) in [
             (buckets(&[]), "bucketnames must be set"),
-            (buckets(&["${BUCKET}"]), "bucketnames '${BUCKET}' holds a variable that nobody filled in"),
-            (buckets(&["my logs"]), "bucketnames 'my logs' may hold letters"),
-            (S3Config { endpoint: "${S3}".to_owned(), ..good.clone() }, "endpoint '${S3}' holds a variable"),
-            (S3Config { region: "eu west".to_owned(), ..good.clone() }, "region 'eu west' may hold letters"),
+            (
+                buckets(&["${BUCKET}"]),
+                "bucketnames '${BUCKET}' contains an unexpanded ${…} variable: pass -config.expand-env",
+            ),
+            (buckets(&["my logs"]), "bucketnames 'my logs' may contain only letters"),
+            (S3Config { endpoint: "${S3}".to_owned(), ..good.clone() }, "endpoint '${S3}' contains an unexpanded"),
+            (S3Config { region: "eu west".to_owned(), ..good.clone() }, "region 'eu west' may contain only letters"),
             (keys("id", ""), "must be set together"),
-            (keys("id\n", "hunter2"), "access_key_id holds a line break"),
-            (keys("id", "hunter2\n"), "secret_access_key holds a line break"),
-            (keys("id", "${hunter2}"), "secret_access_key holds a variable"),
+            (keys("id\n", "hunter2"), "access_key_id contains a line break"),
+            (keys("id", "hunter2\n"), "secret_access_key contains a line break"),
+            (keys("id", "${hunter2}"), "secret_access_key contains an unexpanded"),
             (class("GLACIER"), "storage_class 'GLACIER' is an archive"),
             (class("standard"), "storage_class must be a name"),
         ] {

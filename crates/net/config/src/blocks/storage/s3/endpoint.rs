@@ -10,14 +10,14 @@ pub(super) fn url(text: &str, plain: bool) -> Result<String, String> {
     let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
     if rest.contains('@') {
         // The message must not quote the keys.
-        return Err("holds keys: they belong into access_key_id and secret_access_key".to_owned());
+        return Err("contains credentials: move them to access_key_id and secret_access_key".to_owned());
     }
     let problem = if is_unexpanded(text) {
         Some(UNEXPANDED)
     } else if !matches!(scheme, "http" | "https") {
         Some("has a scheme other than http and https")
     } else if !path.bytes().all(|b| b.is_ascii_graphic() && !matches!(b, b'?' | b'#')) {
-        Some("has a path that no URL can have")
+        Some("has an invalid character in its path")
     } else {
         authority_problem(authority)
     };
@@ -40,9 +40,9 @@ fn authority_problem(authority: &str) -> Option<&'static str> {
     if !is_bracketed && host.is_empty() {
         Some("names no host")
     } else if port.is_some_and(|port| port.contains(':')) {
-        Some("has too many colons; an IPv6 address stands between brackets")
+        Some("has too many colons; put an IPv6 address in brackets")
     } else if !host.bytes().all(is_host_byte) {
-        Some("has a host with a character that no name has")
+        Some("has an invalid character in its host name")
     } else if port.is_some_and(|port| !matches!(port.parse::<u16>(), Ok(1..))) {
         Some("has no valid port")
     } else {
@@ -64,8 +64,8 @@ mod tests {
             ("http://10.0.0.7:9000/store/", false, Ok("http://10.0.0.7:9000/store")),
             ("http://[::1]:9000", false, Ok("http://[::1]:9000")),
             ("[fe80::1]", true, Ok("http://[fe80::1]")),
-            ("${S3_ENDPOINT}", true, Err("holds a variable")),
-            ("http://${HOST}:9000", true, Err("holds a variable")),
+            ("${S3_ENDPOINT}", true, Err("contains an unexpanded")),
+            ("http://${HOST}:9000", true, Err("contains an unexpanded")),
             ("s3://minio", true, Err("scheme")),
             ("http://key:secret@minio", true, Err("access_key_id")),
             ("http://", true, Err("names no host")),

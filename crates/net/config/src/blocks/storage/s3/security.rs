@@ -60,6 +60,10 @@ impl S3EncryptionConfig {
         let kms = self.kind == S3EncryptionType::Kms;
         check(!kms || !self.kms_key_id.is_empty(), ".sse.kms_key_id", " must be set for the type SSE-KMS");
         let clean = self.kms_key_id.bytes().all(|b| b.is_ascii_graphic()) && !super::is_unexpanded(&self.kms_key_id);
-        check(clean, ".sse.kms_key_id", " is no key's name");
+        check(
+            clean,
+            ".sse.kms_key_id",
+            " is not a valid KMS key ID: it has a space, a special character or an unexpanded variable",
+        );
     }
 }
