@@ -20,7 +20,7 @@ pub(crate) fn authorization(args: &ServerArgs) -> anyhow::Result<Option<String>>
     };
     match (non_empty(&args.username), token) {
         (Some(_), Some(_)) => {
-            Err(anyhow!(Usage("a user name and a bearer token are given, expected one of them".into())))
+            Err(anyhow!(Usage("both a user name and a bearer token are given; give only one of them".into())))
         }
         (Some(name), None) => {
             let password = args.password.as_deref().unwrap_or_default();

@@ -45,7 +45,7 @@ pub(crate) fn open_storage(storage: &StorageConfig) -> anyhow::Result<Arc<dyn Bl
 pub(crate) fn create_storage(storage: &StorageConfig) -> anyhow::Result<Arc<dyn BlobStore>> {
     ensure!(
         storage.backend != Backend::InMemory,
-        "this bucket is in the memory of its server, nobody else can read it"
+        "storage_config.backend is in memory, so only the server itself can read this bucket"
     );
     skald_storage::open(storage)
 }
@@ -65,7 +65,7 @@ pub(crate) fn config(args: &BucketArgs) -> anyhow::Result<Config> {
     }
     // A variable without a value is only a warning, but may be the cause of the error.
     let loaded = Config::load(Program::Tool, flags).inspect_err(|error| notes::warn(&error.warnings));
-    let loaded = loaded.context("the configuration")?;
+    let loaded = loaded.context("cannot load the configuration")?;
     // The other warnings are about the servers, but a missing variable may name the bucket.
     notes::warn(&loaded.variable_warnings);
     let mut config = loaded.config;
@@ -89,7 +89,8 @@ pub(crate) async fn destination(store: Arc<dyn BlobStore>, config: &Config) -> a
         LimitsTable::new(config.limits_config.clone())
     } else {
         let name = file.display().to_string();
-        let text = fs::read_to_string(file).with_context(|| format!("Skald's runtime_config.file {name}"))?;
+        let text =
+            fs::read_to_string(file).with_context(|| format!("cannot read Skald's runtime_config.file {name}"))?;
         overrides::parse(&name, &text, config)?.0
     };
     let catalog = Catalog::new(store, SHARD_ZERO);

@@ -88,8 +88,8 @@ impl fmt::Display for ServerError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the server answered {}", self.status)?;
         let is_not_found = self.status == StatusCode::NOT_FOUND;
-        // A proxy's page for 404 says no more than the status.
-        let is_page = is_not_found && self.text.starts_with('<');
+        // A proxy's error page says no more than the status.
+        let is_page = self.text.starts_with('<') && (is_not_found || self.text.to_ascii_lowercase().contains("<html"));
         if !self.text.is_empty() && !is_page {
             write!(f, ": {}", self.text)?;
         }
@@ -102,11 +102,29 @@ impl fmt::Display for ServerError {
                     " (point --addr at {component}; the chart's gateway routes {} only with closed.enabled)",
                     self.path
                 ),
-                None => f.write_str(" (does the address name a server of this API?)"),
+                None => f.write_str(" (check that --addr is the address of Skald or Loki)"),
             },
             _ if self.status.is_redirection() => f.write_str(" (a redirect, perhaps to a login page)"),
+            _ if is_page => self.explain_page(f),
             _ => Ok(()),
         }
+    }
+}
+
+impl ServerError {
+    /// Says what a proxy's HTML error page means. Skald's API answers with plain text or JSON.
+    fn explain_page(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let path = &self.path;
+        let is_for_compactor = path.contains("/compactor/") || path.ends_with("/loki/api/v1/delete");
+        let target = if is_for_compactor { "a compactor" } else { "Skald" };
+        write!(f, " (a proxy's error page for {path}: ")?;
+        match self.status {
+            StatusCode::BAD_GATEWAY => write!(f, "the proxy got no valid response from {target}")?,
+            StatusCode::GATEWAY_TIMEOUT => write!(f, "the proxy timed out waiting for {target}")?,
+            status if status.is_server_error() => write!(f, "the proxy could not serve the request from {target}")?,
+            _ => return f.write_str("the proxy rejected the request; check the login, and the proxy's rules and log)"),
+        }
+        f.write_str("; run `skaldctl status` to find a failing process, or read the proxy's log)")
     }
 }
 
@@ -171,7 +189,7 @@ impl Client {
 
     fn decode<T: DeserializeOwned>(&self, body: &[u8]) -> anyhow::Result<T> {
         serde_json::from_slice(body)
-            .with_context(|| format!("{} answered something else than expected: {}", self.base, excerpt(body)))
+            .with_context(|| format!("{} sent an unexpected response (check --addr): {}", self.base, excerpt(body)))
     }
 
     /// Like [`Client::get`], but returns the body as it is.
@@ -244,7 +262,7 @@ impl Client {
 
     async fn read(&self, request: RequestBuilder) -> anyhow::Result<Bytes> {
         let response = self.query_result(self.send(request).await?).await?;
-        response.bytes().await.with_context(|| format!("the answer of {} ended early", self.base))
+        response.bytes().await.with_context(|| format!("the response from {} was cut off; try again", self.base))
     }
 
     /// Requests `path` and returns the response as text. Takes at most `timeout`.
@@ -254,7 +272,7 @@ impl Client {
     pub(crate) async fn text(&self, path: &str, timeout: Duration) -> anyhow::Result<String> {
         let request = self.http.get(self.url(path)).timeout(timeout.min(self.timeout));
         let response = error_for_status(self.send(request).await?).await?;
-        response.text().await.with_context(|| format!("the answer of {} ended early", self.base))
+        response.text().await.with_context(|| format!("the response from {} was cut off; try again", self.base))
     }
 
     /// Sends `body` to `path` and ignores the response body.
@@ -282,7 +300,7 @@ impl Client {
     /// If the server is unreachable or returns an error ([`ServerError`]).
     pub(crate) async fn post(&self, path: &str) -> anyhow::Result<String> {
         let response = error_for_status(self.send(self.http.post(self.url(path))).await?).await?;
-        response.text().await.with_context(|| format!("the answer of {} ended early", self.base))
+        response.text().await.with_context(|| format!("the response from {} was cut off; try again", self.base))
     }
 
     /// Like [`Client::post`], with parameters in the URL.
@@ -332,9 +350,13 @@ impl Client {
         if response.status() != StatusCode::SWITCHING_PROTOCOLS
             || accept != Some(derive_accept_key(key.as_bytes()).as_bytes())
         {
-            return Err(anyhow!("{} opened no websocket (it answered {})", self.base, response.status()));
+            return Err(anyhow!(
+                "{} did not open a WebSocket (it answered {}); check that proxies pass on upgrade requests",
+                self.base,
+                response.status()
+            ));
         }
-        let upgraded = response.upgrade().await.context("the websocket was not opened")?;
+        let upgraded = response.upgrade().await.context("cannot upgrade the connection to a WebSocket")?;
         Ok(WebSocket::from_raw_socket(upgraded, Role::Client, None).await)
     }
 
@@ -433,8 +455,30 @@ mod tests {
         assert!(message("/compactor/ring", "").contains("at any process;"));
         assert_eq!(
             message("/loki/api/v1/labels", "no route"),
-            "the server answered 404 Not Found: no route (does the address name a server of this API?)"
+            "the server answered 404 Not Found: no route (check that --addr is the address of Skald or Loki)"
         );
+    }
+
+    #[test]
+    fn an_error_page_of_a_proxy_becomes_one_line() {
+        let message = |status: u16, path: &str, text: &str| {
+            let (code, status) = (ErrorCode::received("", status, text), StatusCode::from_u16(status).unwrap());
+            ServerError { status, code, text: text.to_owned(), path: path.to_owned() }.to_string()
+        };
+        let page = "<html>\r\n<head><title>Error</title></head>\r\n<body><center>nginx</center></body>\r\n</html>";
+        assert_eq!(
+            message(502, "/loki/api/v1/delete", page),
+            "the server answered 502 Bad Gateway (a proxy's error page for /loki/api/v1/delete: the proxy got no valid \
+             response from a compactor; run `skaldctl status` to find a failing process, or read the proxy's log)"
+        );
+        for (status, expect) in [(503, "could not serve"), (504, "timed out waiting for Skald"), (403, "rejected")] {
+            let text = message(status, "/loki/api/v1/labels", &format!("<!DOCTYPE HTML>\n{}", page.to_uppercase()));
+            assert!(text.contains(expect) && !text.contains(['<', '\n']), "{text}");
+            assert_eq!(text.contains("skaldctl status"), status >= 500, "{text}");
+        }
+        for text in ["empty ring", "<nil> is not a number", "parse error in <html>"] {
+            assert!(message(500, "/loki/api/v1/labels", text).ends_with(text));
+        }
     }
 
     #[test]

@@ -63,7 +63,12 @@ pub(crate) async fn send(
                 let expired_lines = number(&response, EXPIRED_LINES).unwrap_or(0);
                 match client::error_for_status(response).await {
                     Ok(_) if status == BLOCKED => {
-                        return Ok((Outcome::Rejected(anyhow!("the server blocks this tenant's pushes")), 0));
+                        return Ok((
+                            Outcome::Rejected(anyhow!(
+                                "the server blocks this tenant's pushes (see limits_config.block_ingestion_until)"
+                            )),
+                            0,
+                        ));
                     }
                     Ok(_) => return Ok((Outcome::Stored, expired_lines)),
                     Err(error) if matches!(status, StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE) => {

@@ -199,7 +199,10 @@ pub(crate) fn labels<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Label
 fn integer<'de, D: Deserializer<'de>>(deserializer: D) -> Result<i64, D::Error> {
     let text = String::deserialize(deserializer)?;
     let rfc3339 = || text.parse::<jiff::Timestamp>().ok().and_then(|t| i64::try_from(t.as_nanosecond()).ok());
-    text.parse().ok().or_else(rfc3339).ok_or_else(|| D::Error::custom(format!("{text:?} is no timestamp")))
+    text.parse()
+        .ok()
+        .or_else(rfc3339)
+        .ok_or_else(|| D::Error::custom(format!("the server sent the invalid timestamp {text:?}")))
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use anyhow::{Context, ensure};
 pub(crate) fn prompt(label: &str) -> anyhow::Result<String> {
     let mut text = String::new();
     if io::stdin().is_terminal() {
-        text = rpassword::prompt_password(format!("{label}: ")).context("cannot ask on the terminal")?;
+        text = rpassword::prompt_password(format!("{label}: ")).context("cannot read the secret from the terminal")?;
     } else {
         io::stdin().read_line(&mut text).context("cannot read stdin")?;
     }

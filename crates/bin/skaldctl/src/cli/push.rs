@@ -147,5 +147,5 @@ fn parse_encoding(name: &str) -> Result<CodePage, String> {
     };
     let known =
         [name, label.as_str()].into_iter().find_map(|label| Encoding::for_label_no_replacement(label.as_bytes()));
-    known.ok_or_else(|| format!("this encoding is not supported; send what iconv -f {name} -t utf-8 makes of the file"))
+    known.ok_or_else(|| format!("this encoding is not supported; push the output of iconv -f {name} -t utf-8"))
 }

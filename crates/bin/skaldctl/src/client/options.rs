@@ -16,9 +16,9 @@ pub(crate) fn base(addr: &str) -> anyhow::Result<Url> {
     };
     // "localhost:3100" parses as an address whose scheme is localhost.
     let with_scheme = if addr.contains("://") { addr.to_owned() } else { format!("http://{addr}") };
-    let mut url = Url::parse(&with_scheme).map_err(|error| invalid(&format!("is none ({error})")))?;
+    let mut url = Url::parse(&with_scheme).map_err(|error| invalid(&format!("is not a valid URL ({error})")))?;
     if !matches!(url.scheme(), "http" | "https") || url.host().is_none() {
-        return Err(invalid("is not one of http or https"));
+        return Err(invalid("is not an http or https URL"));
     }
     url.set_query(None);
     url.set_fragment(None);
@@ -33,7 +33,9 @@ pub(super) fn headers(args: &ServerArgs) -> anyhow::Result<HeaderMap> {
     let mut headers = HeaderMap::new();
     let usage = |text: String| anyhow!(Usage(text));
     if let Some(org_id) = args.org_id() {
-        let value = HeaderValue::from_str(&org_id).map_err(|_| usage(format!("{org_id:?} cannot be a tenant")))?;
+        let value = HeaderValue::from_str(&org_id).map_err(|_| {
+            usage(format!("--org-id {org_id:?} cannot be a tenant: it has a character that HTTP headers do not allow"))
+        })?;
         headers.insert("x-scope-orgid", value);
     }
     for text in &args.headers {
@@ -41,20 +43,22 @@ pub(super) fn headers(args: &ServerArgs) -> anyhow::Result<HeaderMap> {
             let name = HeaderName::from_bytes(name.trim().as_bytes()).ok()?;
             Some((name, HeaderValue::from_str(value.trim()).ok()?))
         });
-        let (name, value) = parsed.ok_or_else(|| usage(format!("{text:?} is no header, expected 'Name: value'")))?;
+        let (name, value) =
+            parsed.ok_or_else(|| usage(format!("{text:?} is not a valid header, expected 'Name: value'")))?;
         headers.append(name, value);
     }
     if let Some(text) = access::authorization(args)? {
         let value =
-            HeaderValue::from_str(&text).map_err(|_| usage("a bearer token is one line of ASCII".to_owned()))?;
+            HeaderValue::from_str(&text).map_err(|_| usage("the bearer token must be one line of ASCII".to_owned()))?;
         let name = access::non_empty(&args.auth_header).unwrap_or("authorization");
         let name: HeaderName =
-            name.parse().map_err(|_| usage(format!("--auth-header {name:?} is no name of a header")))?;
+            name.parse().map_err(|_| usage(format!("--auth-header {name:?} is not a valid header name")))?;
         // An explicit `--header` overrides credentials from the environment.
         headers.entry(name).or_insert(value);
     }
     if let Some(tags) = access::non_empty(&args.query_tags) {
-        let value = HeaderValue::from_str(tags).map_err(|_| usage(format!("--query-tags {tags:?} is not one line")))?;
+        let value = HeaderValue::from_str(tags)
+            .map_err(|_| usage(format!("--query-tags {tags:?} must be one line without control characters")))?;
         headers.insert("x-query-tags", value);
     }
     if args.nocache {
@@ -73,7 +77,7 @@ pub(super) fn with_proxy(args: &ServerArgs) -> anyhow::Result<reqwest::ClientBui
         return Ok(if args.ignores_proxy_variables { builder.no_proxy() } else { builder });
     };
     // The address may hold a password, so the message leaves it out.
-    let proxy = reqwest::Proxy::all(url).map_err(|_| anyhow!(Usage("--proxy-url is no address of a proxy".into())))?;
+    let proxy = reqwest::Proxy::all(url).map_err(|_| anyhow!(Usage("--proxy-url is not a valid proxy URL".into())))?;
     Ok(builder.proxy(proxy))
 }
 

@@ -51,7 +51,7 @@ fn open(args: &RepositoryArgs, console: &Arc<Console>, may_be_new: bool) -> anyh
     };
     let storage = bucket::config(&location).context("--repo-config")?.storage_config;
     let store = if may_be_new { bucket::create_storage(&storage) } else { bucket::open_storage(&storage) };
-    Ok(Repository::new(store.context("the repository")?, args.concurrency, console.clone()))
+    Ok(Repository::new(store.context("cannot open the backup repository")?, args.concurrency, console.clone()))
 }
 
 async fn create(console: &Arc<Console>, args: &BackupCreateArgs) -> anyhow::Result<()> {
@@ -76,7 +76,7 @@ async fn create(console: &Arc<Console>, args: &BackupCreateArgs) -> anyhow::Resu
     console.faults(&manifest.faults);
     ensure!(
         manifest.faults.is_empty(),
-        "the backup is incomplete, but has all that is readable: see `skaldctl bucket verify`"
+        "the backup is incomplete, but has every object that could be read: see `skaldctl bucket verify`"
     );
     Ok(())
 }
@@ -96,7 +96,10 @@ async fn prune(session: &Session, console: &Arc<Console>, args: &BackupPruneArgs
     }
     console.summary(&format!("{verb} {} of objects", table::bytes(pruned.freed_bytes)));
     if pruned.is_postponed {
-        console.warning("A create may rely on the other unused objects. The next prune removes them.");
+        console.warning(
+            "Some unused objects were kept, because a concurrent `skaldctl backup create` may need \
+             them. The next prune removes them.",
+        );
     }
     Ok(())
 }

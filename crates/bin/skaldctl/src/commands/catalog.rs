@@ -29,12 +29,16 @@ use crate::{
 pub(crate) async fn inspect(session: &Session, args: &CatalogInspectArgs) -> anyhow::Result<()> {
     let catalog = Catalog::new(bucket::open(&args.bucket)?, SHARD_ZERO);
     let Some(key) = &args.key else {
-        let root =
-            catalog.newest_root().await?.ok_or_else(|| anyhow!("the bucket has no root: nothing was folded yet"))?;
+        let root = catalog.newest_root().await?.ok_or_else(|| {
+            anyhow!(
+                "the bucket has no catalog version (root): no \
+                 compactor has written one yet, or this is the wrong bucket"
+            )
+        })?;
         return print_root(session, &root);
     };
     let mut object = Object::in_bucket(catalog.store().clone(), key).await?;
-    let unreadable = || format!("{key} cannot be understood");
+    let unreadable = || format!("cannot decode {key} as a catalog object");
     if keys::parse_root_key(SHARD_ZERO, key).is_some() || *key == keys::root_copy_key(SHARD_ZERO) {
         let root = Root::decode(&read_all(&mut object).await?).with_context(unreadable)?;
         return print_root(session, &root);

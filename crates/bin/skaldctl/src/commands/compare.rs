@@ -54,7 +54,7 @@ pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &CompareAr
     let mut log = LokiLog::new(range.clone(), keeps_times);
     let dashboards = files::read(&args.files, &args.variables, &mut log, session.notes)?;
     loki.connect().await.map_err(|error| match error.is::<Refusal>() {
-        true => error.context("Loki, for which --loki-ca-cert takes the place of --ca-cert"),
+        true => error.context("cannot connect to Loki, for which --loki-ca-cert takes the place of --ca-cert"),
         false => error.context("Loki"),
     })?;
     skald.connect().await.context("Skald")?;
@@ -73,7 +73,7 @@ pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &CompareAr
     let mut seen = HashSet::new();
     queries.retain(|query| seen.insert((query.tenant.clone(), query.request())));
     queries.truncate(args.max_queries.map_or(usize::MAX, usize::from));
-    ensure!(!queries.is_empty(), "the files have no query for Loki that can be sent");
+    ensure!(!queries.is_empty(), "nothing to compare: the files have no query for Loki that can be sent");
     for query in &queries {
         let answers = [loki.ask(query).await?, skald.ask(query).await?];
         report.compared(query, &answers)?;
@@ -118,7 +118,11 @@ fn range(session: &Session, args: &CompareArgs) -> anyhow::Result<Range<i64>> {
 /// The queries of the log, without those of other tenants than `tenant`.
 fn logged_queries(log: LokiLog, tenant: Option<&str>, session: &Session) -> Vec<Query> {
     if log.lines_left_out > 0 {
-        notes::print(&format!("warning: {} lines about queries are cut off or too many", log.lines_left_out));
+        notes::print(&format!(
+            "warning: skipped {} lines of Loki's log: their query is missing, or the limit on distinct queries is \
+             reached",
+            log.lines_left_out
+        ));
     }
     let is_wanted = |query: &Query| match (query.tenant.as_deref(), tenant) {
         (Some(logged), Some(named)) => logged == named || logged == NO_TENANT,

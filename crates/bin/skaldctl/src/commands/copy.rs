@@ -78,12 +78,12 @@ pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &CopyArgs)
     };
     // The session's client lacks the added retries, so a mistyped address fails at once.
     let own = Identity::of_source(&session.client).await?;
-    let other = Identity::of(&target_client).await.context("the target")?;
+    let other = Identity::of(&target_client).await.context("request to the target failed")?;
     if let Some(other) = &other {
         own.check_target(other, source_client.page_url() == target_client.page_url())?;
     }
 
-    let metadata_names = &source::metadata_names(&source_client).await.context("the source")?;
+    let metadata_names = &source::metadata_names(&source_client).await.context("cannot read from the source")?;
     let source = Source { client: &source_client, query: &args.query, metadata_names, retries: source_args.retries };
     let unselected = unselected_names(&expr, metadata_names);
     let selector = target_selector(expr, metadata_names);
@@ -187,12 +187,15 @@ impl Copy<'_> {
         let stopped =
             |state: &State| format!("stopped after {}; the same command resumes", counted(state.lines, "line"));
         // A range that the source refuses leaves no state behind.
-        let mut next = reader.page().await.context("the source")?;
+        let mut next = reader.page().await.context("cannot read from the source")?;
         state.save(&self.args.state)?;
         let mut expired = Expired::default();
         while let Some(page) = next {
             let before = state.bytes;
-            self.send(page, state, &mut expired).await.context("the target").with_context(|| stopped(state))?;
+            self.send(page, state, &mut expired)
+                .await
+                .context("request to the target failed")
+                .with_context(|| stopped(state))?;
             state.save(&self.args.state)?;
 
             let share_left =
@@ -200,7 +203,7 @@ impl Copy<'_> {
             self.progress.advance(state.bytes - before);
             let left = ((state.bytes - resumed_bytes) as f64 * share_left) as u64;
             self.progress.continue_with(format!("up to {}", self.time(state.reached_ns)), left);
-            next = reader.page().await.context("the source").with_context(|| stopped(state))?;
+            next = reader.page().await.context("cannot read from the source").with_context(|| stopped(state))?;
         }
         Ok(())
     }
@@ -211,7 +214,8 @@ impl Copy<'_> {
         for (labels, timestamp) in &page.changed {
             let time = self.time(*timestamp);
             self.print(&format!(
-                "warning: a line of {labels} at {time} is no UTF-8, and is sent with U+FFFD for its invalid bytes"
+                "warning: a line of {labels} at {time} is not valid UTF-8, and is sent with U+FFFD for its invalid \
+                 bytes"
             ));
         }
         state.changed_lines += page.changed.len() as u64;

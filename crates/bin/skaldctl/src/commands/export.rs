@@ -57,7 +57,7 @@ pub(crate) async fn run(session: &Session, args: &ExportArgs) -> anyhow::Result<
         Ok(out.write_all(lines).map_err(mark_closed_output)?)
     })
     .await?;
-    ensure!(!may_lack_lines, "the export has the lines that are left, but may lack others");
+    ensure!(!may_lack_lines, "the export may be incomplete: the server warned that its result may lack lines");
     if written == usize::from(format == "csv") {
         search::explain(session, &args.query, range).await;
     }
@@ -118,7 +118,7 @@ fn params(query: String, range: Range, forward: bool) -> Params<'static> {
 }
 
 fn parse_line(text: &[u8]) -> anyhow::Result<Line> {
-    match serde_json::from_slice(text).context("the server sent something else than lines")? {
+    match serde_json::from_slice(text).context("cannot parse the server's export as log lines")? {
         Record::Line { labels, line, timestamp } => {
             let timestamp = i64::try_from(timestamp.parse::<jiff::Timestamp>()?.as_nanosecond())?;
             Ok(Line { timestamp, labels: Labels::from_pairs(labels), line })

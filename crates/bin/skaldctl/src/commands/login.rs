@@ -56,10 +56,13 @@ fn file() -> Option<PathBuf> {
 /// # Errors
 /// If the server rejects the credentials or they cannot be saved.
 pub(crate) async fn login(mut args: ServerArgs, notes: Notes) -> anyhow::Result<()> {
-    let file = file().context("neither XDG_CONFIG_HOME nor HOME is set, so there is no place for a login")?;
+    let file =
+        file().context("neither XDG_CONFIG_HOME nor HOME is set, so the login cannot be saved; set one of them")?;
     let addr = client::base(&args.addr())?;
     if !addr.username().is_empty() || addr.password().is_some() {
-        return Err(anyhow!(Usage("the address is kept, so it must hold no credentials; use --username".into())));
+        return Err(anyhow!(Usage(
+            "the address is saved to a file, so it must not contain credentials; use --username".into()
+        )));
     }
     match non_empty(&args.username) {
         Some(name) if non_empty(&args.password).is_none() => {
@@ -123,7 +126,7 @@ pub(crate) fn apply_saved(args: &mut ServerArgs, needs_user: bool) -> anyhow::Re
         return Ok(());
     };
     let saved: SavedLogin = serde_json::from_str(&text)
-        .map_err(|_| anyhow!("{} is broken; `skaldctl logout` removes it", file.display()))?;
+        .map_err(|_| anyhow!("the saved login in {} cannot be parsed; `skaldctl logout` removes it", file.display()))?;
     if args.named_addr().is_some_and(|named| client::base(&named).ok().is_none_or(|named| named.as_str() != saved.addr))
     {
         return Ok(());
@@ -147,10 +150,14 @@ pub(crate) fn apply_saved(args: &mut ServerArgs, needs_user: bool) -> anyhow::Re
         // Never read the password from stdin, which may hold the lines to push.
         if !io::stderr().is_terminal() {
             return Err(anyhow!(Usage(format!(
-                "the password of {name} is not kept: set LOKI_PASSWORD, or log in with a token"
+                "the password of {name} is not saved, and there is no terminal to ask for it: set LOKI_PASSWORD, or \
+                 log in with a token"
             ))));
         }
-        args.password = Some(rpassword::prompt_password(format!("Password of {name}: ")).context("cannot ask for it")?);
+        args.password = Some(
+            rpassword::prompt_password(format!("Password of {name}: "))
+                .context("cannot read the password from the terminal")?,
+        );
     }
     Ok(())
 }

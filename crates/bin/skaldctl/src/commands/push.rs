@@ -253,7 +253,8 @@ impl<'a> Push<'a> {
         if entries.undated > 0 && file.is_verbatim && !self.args.multiline {
             let lines = counted(entries.undated, "line");
             self.pusher.warn(&format!(
-                "{lines} got the time of a neighbour, since none is recognised; see --multiline and --time-format"
+                "{lines} got the time of a neighbouring line, because no timestamp was recognised; see --multiline \
+                 and --time-format"
             ));
         }
         self.report(&file, &entries);
@@ -293,7 +294,7 @@ impl<'a> Push<'a> {
         }
         let failed = self.summary.failed_files();
         ensure!(failed == 0, "{} could not be read", counted(failed, "file"));
-        ensure!(self.has_entries || !self.lacks_wanted, "none of the files is a log");
+        ensure!(self.has_entries || !self.lacks_wanted, "nothing was pushed: none of the files is a log");
         Ok(())
     }
 }

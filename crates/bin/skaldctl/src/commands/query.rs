@@ -139,7 +139,8 @@ pub(crate) async fn run_instant(session: &Session, args: &InstantArgs) -> anyhow
 
 fn print_explanation(session: &Session, stats: Option<Stats>) -> anyhow::Result<()> {
     let explanation = stats.and_then(|stats| stats.explanation);
-    let text = explanation.context("the server does not tell how it runs queries: it is no Skald, or an older one")?;
+    let text = explanation
+        .context("the server returned no query plan: --explain needs Skald, in a version that supports it")?;
     session.print([json!({"explanation": text})], &text)
 }
 
@@ -163,7 +164,8 @@ async fn fetch_page(
         let rejected = error.downcast_ref::<ServerError>().is_some_and(|e| e.status.is_client_error());
         match edge_lines.filter(|_| rejected) {
             Some(edge_lines) => error.context(format!(
-                "at least {edge_lines} lines share one instant, and the server returns no {} at once; use `skaldctl export`",
+                "at least {edge_lines} lines share one timestamp, and the server rejected a request for {} lines; use \
+                 `skaldctl export`",
                 page.limit
             )),
             None => error,

@@ -36,7 +36,7 @@ pub(crate) async fn run(session: &Session, args: &RefusalsArgs) -> anyhow::Resul
     session.print(rows, render(&refusals, &session.zone, session.palette.heading()))?;
     let omitted = refusals.omitted + refusals.expired.as_ref().map_or(0, |expired| expired.omitted);
     if omitted > 0 {
-        session.notes.print(&format!("Without {}: raise --limit.", counted(omitted, "smaller row")));
+        session.notes.print(&format!("{} not shown: raise --limit.", counted(omitted, "smaller row")));
     }
     for total in &refusals.unattributed {
         session.notes.print(&format!("In unknown streams, {}", sentence(total)));

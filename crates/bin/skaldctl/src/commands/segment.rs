@@ -48,7 +48,7 @@ pub(crate) async fn inspect(session: &Session, args: &InspectArgs) -> anyhow::Re
 /// See [`inspect`].
 pub(crate) async fn show(session: &Session, mut object: Object, depth: Depth) -> anyhow::Result<()> {
     let name = object.name.clone();
-    let directory = directory(&mut object).await.with_context(|| format!("{name} cannot be understood"))?;
+    let directory = directory(&mut object).await.with_context(|| format!("cannot read {name} as a segment"))?;
     let mut faults = Vec::new();
     let mut indexes = Vec::new();
     for entry in &directory.sections {
@@ -125,7 +125,9 @@ async fn directory(object: &mut Object) -> anyhow::Result<Directory> {
         match Directory::locate(&bytes, object.len)? {
             DirectoryRead::Directory(directory) => return Ok(directory),
             DirectoryRead::NeedMore(range) if range.start < suffix.start => suffix = range.start..object.len,
-            DirectoryRead::NeedMore(range) => return Err(anyhow!("its directory at {range:?} cannot be reached")),
+            DirectoryRead::NeedMore(range) => {
+                return Err(anyhow!("its directory at bytes {range:?} cannot be located"));
+            }
         }
     }
 }

@@ -41,7 +41,9 @@ async fn count(session: &Session, log: &LogExpr, range: Range) -> anyhow::Result
     let (query, time) = count_query(log, range);
     let params = vec![("query", query), ("time", nanos_param(time))];
     let response: Envelope<QueryData> = session.client.get("loki/api/v1/query", params).await?;
-    let QueryResult::Vector(samples) = response.data.result else { anyhow::bail!("the server has sent no count") };
+    let QueryResult::Vector(samples) = response.data.result else {
+        anyhow::bail!("cannot count the lines: the server's result is not a vector")
+    };
     Ok(samples.first().map_or(Ok(0.0), |sample| sample.value.1.parse::<f64>())? as u64)
 }
 

@@ -48,7 +48,7 @@ pub(crate) async fn run(session: &Session, args: &TailArgs) -> anyhow::Result<()
     // Cancellation only drops the connection, since every message is printed in one step.
     tokio::select! {
         done = follow(session, args) => done,
-        interrupted = tokio::signal::ctrl_c() => interrupted.context("cannot wait for an interrupt"),
+        interrupted = tokio::signal::ctrl_c() => interrupted.context("cannot install the handler for Ctrl-C"),
     }
 }
 
@@ -99,7 +99,7 @@ async fn read<W: Write>(
             Ok(Some(Ok(message))) => message,
             Ok(Some(Err(error))) => return Ok(format!("the connection was lost ({error})")),
             Ok(None) => return Ok("the server closed the connection".to_owned()),
-            Err(_) if ping_sent => return Ok("the server fell silent".to_owned()),
+            Err(_) if ping_sent => return Ok("the server did not answer a ping".to_owned()),
             Err(_) => {
                 if let Err(error) = socket.send(Message::Ping(Default::default())).await {
                     return Ok(format!("the connection was lost ({error})"));
@@ -118,7 +118,8 @@ async fn read<W: Write>(
             Message::Close(None) => return Ok("the server ended the tail".to_owned()),
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => continue,
         };
-        let message: TailMessage = serde_json::from_slice(&body).context("the server sent no tail message")?;
+        let message: TailMessage =
+            serde_json::from_slice(&body).context("cannot parse the server's live tail message")?;
         // Missing lines are reported even with --quiet.
         if std::mem::take(&mut is_resuming) && message.cursor.is_none() {
             notes::print("this server cannot resume a tail, so lines may be missing");

@@ -42,7 +42,7 @@ pub(crate) async fn run(session: &Session, args: &UsageArgs) -> anyhow::Result<(
             session.print(&patterns.data, render_patterns(&patterns.data, start > range.start))?;
         }
         // Patterns need lines, so a limit may refuse them although the report is complete.
-        Err(error) => notes::print(&format!("no patterns: {error:#}")),
+        Err(error) => notes::print(&format!("the usage report is complete, but has no patterns: {error:#}")),
     }
     Ok(())
 }

@@ -49,7 +49,7 @@ impl Columns<'_> {
 /// Prints each series under its labels. Instant results take one line each, with the aligned value first.
 pub(super) fn metric(out: &mut impl Write, palette: &Palette, zone: &TimeZone, result: &QueryResult) -> io::Result<()> {
     match result {
-        QueryResult::Streams(_) => Err(io::Error::other("lines are no series")),
+        QueryResult::Streams(_) => Err(io::Error::other("expected a metric result, but the server returned log lines")),
         QueryResult::Matrix(all) => {
             for (i, series) in all.iter().enumerate() {
                 if i > 0 {

@@ -32,7 +32,7 @@ pub(super) fn line(out: &mut impl Write, zone: &TimeZone, line: &Line, labels: O
 /// instead of `values`, and a scalar is a bare `[seconds,"value"]`.
 pub(super) fn metric(out: &mut impl Write, result: &QueryResult) -> io::Result<()> {
     match result {
-        QueryResult::Streams(_) => Err(io::Error::other("lines are no series")),
+        QueryResult::Streams(_) => Err(io::Error::other("expected a metric result, but the server returned log lines")),
         QueryResult::Matrix(all) => {
             all.iter().try_for_each(|s| writeln!(out, "{}", series_json(&s.metric, &s.values, false)))
         }

@@ -19,7 +19,9 @@ pub(super) fn metric(out: &mut impl Write, result: &QueryResult) -> io::Result<(
 /// Like [`metric`], without a final line break.
 pub(super) fn metric_json(out: &mut impl Write, result: &QueryResult) -> io::Result<()> {
     let json: serde_json::Value = match result {
-        QueryResult::Streams(_) => return Err(io::Error::other("lines are no series")),
+        QueryResult::Streams(_) => {
+            return Err(io::Error::other("expected a metric result, but the server returned log lines"));
+        }
         QueryResult::Matrix(all) => all.iter().map(|s| series_json(&s.metric, &s.values, false)).collect(),
         QueryResult::Vector(all) => {
             all.iter().map(|s| series_json(&s.metric, std::slice::from_ref(&s.value), true)).collect()

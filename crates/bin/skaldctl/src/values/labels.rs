@@ -19,10 +19,10 @@ pub(crate) fn parse_labels(text: &str) -> Result<Labels, String> {
     for (name, _) in labels.iter() {
         let first = name.bytes().next().is_some_and(|b| b.is_ascii_alphabetic() || b == b'_');
         if !first || !name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_') {
-            return Err(format!("{name:?} is no label name"));
+            return Err(format!("{name:?} is not a valid label name"));
         }
     }
-    if labels.is_empty() { Err("a stream has at least one label".to_owned()) } else { Ok(labels) }
+    if labels.is_empty() { Err("a stream needs at least one label".to_owned()) } else { Ok(labels) }
 }
 
 #[cfg(test)]

@@ -63,7 +63,7 @@ impl Moment {
 
 /// Parses `5m`, `1h30m`, `1.5h`, `7d` or `250ms`. A bare number is seconds.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
-    let invalid = || format!("{text:?} is no duration, expected for example 30s, 5m, 1h30m or 7d");
+    let invalid = || format!("{text:?} is not a duration, expected for example 30s, 5m, 1h30m or 7d");
     if let Ok(seconds) = text.parse::<u32>() {
         return Ok(Duration::from_secs(seconds.into()));
     }
@@ -89,7 +89,7 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
 /// Unix time: seconds (up to 11), milliseconds (up to 14), microseconds (up to 17) or nanoseconds.
 pub(crate) fn parse_moment(text: &str) -> Result<Moment, String> {
     let invalid = || {
-        format!("{text:?} is no time, expected for example 2024-01-31T10:00:00Z, 2024-01-31, now-15m or a Unix time")
+        format!("{text:?} is not a time, expected for example 2024-01-31T10:00:00Z, 2024-01-31, now-15m or a Unix time")
     };
     if let Some(rest) = text.strip_prefix("now") {
         return match rest.strip_prefix('-') {

@@ -13,7 +13,7 @@ async fn errors_have_their_status_and_text() {
     let cases: &[(&[&str], (u16, &'static str), i32, &str)] = &[
         (&["query"], (200, ""), 2, "Usage:"),
         (&["query", "x", "--from", "now", "--to", "now-1h"], (200, ""), 2, "error: the range is empty"),
-        (&["labels", "--header", "x"], (200, ""), 2, "error: \"x\" is no header"),
+        (&["labels", "--header", "x"], (200, ""), 2, "error: \"x\" is not a valid header"),
         (&["labels", "-z", "Atlantis/Deep"], (200, ""), 2, "error: timezone \"Atlantis/Deep\" is not known"),
         (
             &["query", "{"],
@@ -28,7 +28,7 @@ async fn errors_have_their_status_and_text() {
             "error: the server answered 401 Unauthorized: no org id (name the tenant with --org-id)\n",
         ),
         (&["labels"], (500, ""), 1, "error: the server answered 500 Internal Server Error\n"),
-        (&["labels"], (200, "<html>"), 1, "answered something else than expected: <html>"),
+        (&["labels"], (200, "<html>"), 1, "sent an unexpected response (check --addr): <html>"),
         (&["segment", "inspect", "/nowhere/x"], (200, ""), 1, "error: cannot read /nowhere/x: No such file"),
         (&["push", "-l", "a=b", "/nowhere/x"], (200, ""), 1, "error: cannot read /nowhere/x: No such file"),
     ];
@@ -207,9 +207,9 @@ async fn segments_are_described_and_verified() {
     let cases: &[(&[u8], &[&str], i32, &str)] = &[
         (&damaged, &[], 0, ""),
         (&damaged, &["--verify"], 1, "is damaged: "),
-        (&object[..object.len() - 1], &[], 1, "cannot be understood: "),
-        (b"hello", &[], 1, "cannot be understood: "),
-        (b"", &[], 1, "cannot be understood: "),
+        (&object[..object.len() - 1], &[], 1, "as a segment: "),
+        (b"hello", &[], 1, "as a segment: "),
+        (b"", &[], 1, "as a segment: "),
     ];
     for (bytes, options, code, stderr) in cases {
         std::fs::write(&file, bytes).unwrap();

@@ -96,7 +96,8 @@ async fn a_folder_has_exported_dashboards_and_compressed_logs() {
     assert_eq!((run.code, short), (Some(0), expect.to_vec()), "{}", run.stderr);
     assert!(rows[2]["loki_seconds"].as_f64() > Some(0.0) && rows[2]["skald_seconds"].as_f64() > Some(0.0));
     assert!(
-        run.stderr.contains("notes.txt is no dashboard") && run.stderr.contains("1 queries of other tenants"),
+        run.stderr.contains("notes.txt is neither a Grafana dashboard")
+            && run.stderr.contains("1 queries of other tenants"),
         "{run:?}"
     );
 }
@@ -106,7 +107,7 @@ async fn a_comparison_of_nothing_is_an_error() {
     let (loki, skald) = (Server::start([]).await, Server::start([]).await);
     for (addr, input, code, expect) in [
         (&skald.addr, "", 2, "name the same server"),
-        (&loki.addr, "", 1, "stdin is no dashboard"),
+        (&loki.addr, "", 1, "stdin is neither a Grafana dashboard"),
         (&loki.addr, "{\"panels\": [", 1, "invalid JSON"),
         (&loki.addr, "{\"panels\": []}", 1, "no query for Loki"),
     ] {

@@ -43,7 +43,7 @@ async fn lines_past_their_retention_period_are_told_and_fail_nothing() {
     for (status, options, code, end) in [
         (StatusCode::NO_CONTENT, &[][..], 0, "in 1 request, of which retention hides 2\n"),
         (StatusCode::NO_CONTENT, &["--quiet"], 0, "retention_stream\n"),
-        (StatusCode::BAD_REQUEST, &[], 1, "were refused\n"),
+        (StatusCode::BAD_REQUEST, &[], 1, "were rejected\n"),
     ] {
         let addr = serve(Router::new().fallback(move || async move { (status, [(EXPIRED_LINES, "2")]) })).await;
         let mut push = command(&["push", "--addr", &addr, "--labels", "app=shop"]);
@@ -101,7 +101,7 @@ async fn input_formats_are_detected() {
             b"\x04\x22\x4d\x18",
             1,
             &[],
-            "error: cannot read stdin: it is compressed with lz4; send what lz4 -dc makes of it",
+            "error: cannot read stdin: it is compressed with lz4; push the output of lz4 -dc",
         ),
     ];
     for (input, code, expect, message) in cases {
@@ -169,8 +169,8 @@ async fn error_responses() {
             &[(400, "entry too old")],
             1,
             1,
-            "warning: lines were refused: the server answered 400 Bad Request: entry too old\n\
-             sent 2 lines (4 B) in 1 request\nerror: lines of 1 of 1 request were refused\n",
+            "warning: lines were rejected: the server answered 400 Bad Request: entry too old\n\
+             sent 2 lines (4 B) in 1 request\nerror: lines of 1 of 1 request were rejected\n",
         ),
         (
             &[(401, "no org id")],
@@ -260,9 +260,13 @@ async fn a_folder_has_a_stream_for_each_log_and_is_sent_alike_again() {
         let earlier = server.received().len();
         let run = server.run(&["push", "-z", "UTC", &argument], b"").await;
         assert_eq!(run.code, Some(1));
-        for part in
-            ["wtmp is left out", "db.json: its JSON ends", "sent 4 lines", "&from=1704103200000&", "1 file could not"]
-        {
+        for part in [
+            "wtmp is left out",
+            "db.json: its JSON is cut off",
+            "sent 4 lines",
+            "&from=1704103200000&",
+            "1 file could not",
+        ] {
             assert!(run.stderr.contains(part), "{part}: {}", run.stderr);
         }
         let decode = |received: &Received| {

@@ -260,8 +260,8 @@ async fn too_many_lines_at_one_timestamp_are_explained() {
     assert_eq!((run.code, &*run.stdout), (Some(1), "x\ny\n"));
     assert_eq!(
         run.stderr,
-        "error: at least 2 lines share one instant, and the server returns no 4 at once; use `skaldctl export`: \
-         the server answered 400 Bad Request: max entries limit per query exceeded\n"
+        "error: at least 2 lines share one timestamp, and the server rejected a request for 4 lines; use `skaldctl \
+         export`: the server answered 400 Bad Request: max entries limit per query exceeded\n"
     );
 }
 
@@ -277,7 +277,7 @@ async fn queries_are_explained_by_the_server() {
         assert!(server.received()[0].uri.ends_with("&explain=true"), "{}", server.received()[0].uri);
         let run = Server::start([(200, silent)]).await.run(command, b"").await;
         assert_eq!(run.code, Some(1));
-        assert!(run.stderr.contains("does not tell how it runs queries"), "{}", run.stderr);
+        assert!(run.stderr.contains("returned no query plan"), "{}", run.stderr);
     }
 }
 

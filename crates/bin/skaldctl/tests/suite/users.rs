@@ -35,9 +35,9 @@ async fn entries_make_a_file_that_the_server_takes() {
     assert_eq!(run("users list users.yaml", &home, "").await.stdout, expect);
 
     for (line, code, part) in [
-        (add, 1, "the name is there twice"),
+        (add, 1, "the name is listed twice"),
         ("users add b --rights query", 2, "its rights need tenants"),
-        ("users add b --tenants a --rights read", 2, "is no right"),
+        ("users add b --tenants a --rights read", 2, "is not a known right"),
         (r#"users add b --tenants a --rights query --selector {x="1"} --selector {x="2"}"#, 2, "two selectors"),
         ("users add b --tenants a --rights query", 1, "nothing was given"),
     ] {

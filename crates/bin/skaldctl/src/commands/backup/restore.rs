@@ -80,7 +80,7 @@ fn report_whole(console: &Console, id: &str, restored: &Restored) -> anyhow::Res
     console.faults(skipped);
     ensure!(
         manifest.faults.is_empty() && skipped.is_empty(),
-        "everything else is restored: see `skaldctl bucket repair`"
+        "the objects above are missing or damaged; everything else is restored: see `skaldctl bucket repair`"
     );
     Ok(())
 }
@@ -129,7 +129,10 @@ fn report_merge(
         return Ok(());
     }
     ensure!(!merged.lines.is_empty(), "backup {id} has no such lines: see --backup, --tenants, --from and --to");
-    ensure!(merged.lines.values().all(|lines| lines.expired == 0), "nothing was restored, because of retention");
+    ensure!(
+        merged.lines.values().all(|lines| lines.expired == 0),
+        "nothing was restored, because retention would remove the lines again; raise retention_period first"
+    );
     Ok(())
 }
 

@@ -41,7 +41,8 @@ pub(crate) async fn compact(session: &Session, args: &CompactArgs) -> anyhow::Re
         let done = run.await?;
         session.notes.print(if done.is_empty() { "there was nothing to do" } else { "done" });
         if !done.is_empty() {
-            let summary: &RawValue = serde_json::from_str(&done).context("the server is no compactor")?;
+            let summary: &RawValue = serde_json::from_str(&done)
+                .context("cannot parse the response to /compactor/run; check that --addr reaches a Skald compactor")?;
             session.print([summary], text(&serde_json::from_str(&done)?, session.palette.heading()))?;
         }
         return Ok(());

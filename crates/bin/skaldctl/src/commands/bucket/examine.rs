@@ -41,7 +41,7 @@ pub(super) async fn examine(session: &Session, catalog: &Catalog, quick: bool) -
             is_damage_harmless &= checked.is_harmless || checked.faults.is_empty();
             damaged.extend(checked.faults.into_iter().map(|fault| Loss::of_object(live, fault)));
         } else {
-            audit.losses.push(Loss::of_object(live, "went away while it was to be read".to_owned()));
+            audit.losses.push(Loss::of_object(live, "disappeared from the bucket during the check".to_owned()));
         }
         bar.inc(live.size);
     }

@@ -79,7 +79,9 @@ async fn run(session: &Session, args: &RewriteArgs, params: &Params<'_>) -> anyh
     loop {
         let began = Instant::now();
         let answer = session.client.post_with(PATH, params).await?;
-        let progress: Progress = serde_json::from_str(&answer).context("the server is no compactor of this release")?;
+        let progress: Progress = serde_json::from_str(&answer).context(
+            "cannot parse the response to /compactor/rewrite; check that --addr reaches a compactor of this release",
+        )?;
         if progress.left.sections + progress.unfolded.sections == 0 {
             return Ok(progress);
         }
@@ -92,7 +94,7 @@ async fn run(session: &Session, args: &RewriteArgs, params: &Params<'_>) -> anyh
         } else if has_compacted {
             return Ok(progress);
         } else {
-            session.notes.print("the rest waits for folds and merges; running them");
+            session.notes.print("the remaining sections need compaction first; running a compaction cycle");
             session.client.post("compactor/run").await?;
             has_compacted = true;
         }

@@ -89,12 +89,18 @@ fn remarks(audit: &Audit, session: &Session) -> Printout {
             session,
             "unread",
             key,
-            "its log has gone on or ended without it; `skaldctl bucket repair` takes it in",
+            "no query or compactor reads this flushed object; `skaldctl bucket repair` requeues it",
             &[],
         )
     });
     let orphans = audit.orphans.iter().map(|meta| {
-        finding(session, "orphaned", &meta.key, format!("{} that no root names", table::bytes(meta.size)), &[])
+        finding(
+            session,
+            "orphaned",
+            &meta.key,
+            format!("{} that no catalog version refers to", table::bytes(meta.size)),
+            &[],
+        )
     });
     let overlaps = audit.overlaps.iter().map(|overlap| {
         finding(

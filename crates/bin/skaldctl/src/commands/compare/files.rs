@@ -81,7 +81,8 @@ fn read_file(
     if is_log {
         return Ok(Vec::new());
     }
-    let neither = format!("{name} is no dashboard, and has no query as Loki logs them at the level info");
+    let neither =
+        format!("{name} is neither a Grafana dashboard nor a Loki log with queries, which Loki logs at the level info");
     ensure!(text.len() <= DASHBOARD_BYTES_MAX, neither);
     let dashboards = Dashboard::read_all(&text, variables).map_err(|cause| anyhow!("{neither}: {cause}"))?;
     ensure!(!dashboards.is_empty(), neither);

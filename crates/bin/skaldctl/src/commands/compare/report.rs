@@ -131,7 +131,7 @@ impl<'a> Report<'a> {
         ensure!(bad == 0, "{bad} of the queries differ or failed");
         ensure!(
             self.counts.keys().any(|verdict| matches!(verdict, Agreement::Agree | Agreement::Empty)),
-            "both servers refuse every query"
+            "nothing was compared: both servers rejected every query"
         );
         Ok(())
     }

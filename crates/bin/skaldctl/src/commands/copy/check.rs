@@ -100,16 +100,18 @@ impl Target<'_> {
         let query = format!("sum({function}({}[{length_ms}ms]))", self.streams.query);
         let params = vec![("query", query), ("time", nanos_param(range.end - 1))];
         let response: Envelope<QueryData> = self.streams.client.get("loki/api/v1/query", params).await?;
-        let QueryResult::Vector(samples) = response.data.result else { bail!("the answer is no count") };
+        let QueryResult::Vector(samples) = response.data.result else {
+            bail!("the result of a count query is not a vector")
+        };
         let sum = samples.first().map_or(Ok(0.0), |sample| sample.value.1.parse::<f64>());
-        Ok(sum.context("the answer is no count")? as u64)
+        Ok(sum.context("the result of a count query is not a number")? as u64)
     }
 
     /// Returns the number of the source's lines in `range` that the target lacks.
     async fn compare(&self, range: Range, source: Source<'_>) -> anyhow::Result<u64> {
         let (mut reader, hasher) = (source.read(range), RandomState::new());
         let (mut wanted, mut start, mut missing) = (HashMap::<u64, u64>::new(), range.start, 0);
-        while let Some(page) = reader.page().await.context("the source")? {
+        while let Some(page) = reader.page().await.context("cannot read from the source")? {
             for line in &page.lines {
                 let key = (line.timestamp, line.text.as_str(), self.values(|name| line.value(name)));
                 *wanted.entry(hasher.hash_one(key)).or_default() += 1;
@@ -170,7 +172,9 @@ impl Target<'_> {
             ("limit", limit.to_string()),
         ];
         let response: Envelope<QueryData> = self.streams.client.get("loki/api/v1/query_range", params).await?;
-        let QueryResult::Streams(streams) = response.data.result else { bail!("the answer has no lines") };
+        let QueryResult::Streams(streams) = response.data.result else {
+            bail!("the result of a log query is not a list of streams")
+        };
         Ok(streams)
     }
 }

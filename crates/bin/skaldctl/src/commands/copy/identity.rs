@@ -36,7 +36,7 @@ impl Identity {
 
     /// Like [`Identity::of`], for the server that must be Skald.
     pub(super) async fn of_source(client: &Client) -> anyhow::Result<Self> {
-        let identity = Self::of(client).await.context("the source")?;
+        let identity = Self::of(client).await.context("cannot read from the source")?;
         identity.context("the source must be Skald, and newer than 1.3. For Loki, see `skaldctl import loki`")
     }
 
@@ -46,8 +46,8 @@ impl Identity {
         let is_read = |tenant: &&String| self.request_tenants.iter().any(|read| read == *tenant || read == "*");
         match target.request_tenants.iter().find(is_read) {
             Some(tenant) if is_same_cluster => bail!(Usage(format!(
-                "the target is the source: the server takes both for its tenant {tenant}. With auth_enabled: false, it \
-                 has no other"
+                "the target is the source: both are the tenant {tenant} of the same cluster. With auth_enabled: \
+                 false, a cluster has no other tenant"
             ))),
             _ => Ok(()),
         }

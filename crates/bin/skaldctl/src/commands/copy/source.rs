@@ -163,12 +163,13 @@ impl Reader<'_> {
         loop {
             let json = export.record().await?;
             let (stream, Entry(timestamp, text, Categories { structured_metadata: mut metadata })) =
-                match serde_json::from_slice(&json).context("the server sent something else than lines")? {
+                match serde_json::from_slice(&json).context("cannot parse the server's export as log lines")? {
                     Record { stream: Some(stream), value: Some(entry), .. } => (stream.get(), entry),
                     Record { end: true, .. } => return Ok(page),
                     Record { error, .. } => bail!(error.unwrap_or_else(|| "the server sent an empty record".into())),
                 };
-            let timestamp = timestamp.parse().with_context(|| format!("{timestamp:?} is no timestamp"))?;
+            let timestamp =
+                timestamp.parse().with_context(|| format!("the export has the invalid timestamp {timestamp:?}"))?;
             if bytes >= PAGE_BYTES && page.lines.last().is_some_and(|last| last.timestamp != timestamp) {
                 self.export = Some(Export { ahead: Some(json), ..export });
                 return Ok(Page { end_ns: timestamp, ..page });
@@ -234,7 +235,8 @@ pub(super) async fn metadata_names(client: &Client) -> anyhow::Result<Vec<String
         }
         answer => answer?,
     };
-    let limits: serde_json::Value = yaml_serde::from_slice(&limits).context("the answer is not a list of limits")?;
+    let limits: serde_json::Value =
+        yaml_serde::from_slice(&limits).context("cannot parse the tenant's limits in the server's response")?;
     let names = limits["demote_labels"]["metadata"].as_array().into_iter().flatten();
     Ok(names.filter_map(|name| name.as_str().map(str::to_owned)).collect())
 }

@@ -108,9 +108,11 @@ async fn count_part(session: &Session, log: &LogExpr, part: Range) -> anyhow::Re
     let (query, time) = count_query(log, part);
     let params = vec![("query", query), ("time", nanos_param(time))];
     let response: Envelope<QueryData> = session.client.get("loki/api/v1/query", params).await?;
-    let QueryResult::Vector(samples) = response.data.result else { bail!("the server has sent no count") };
+    let QueryResult::Vector(samples) = response.data.result else {
+        bail!("the result of the count query is not a vector")
+    };
     let lines = samples.first().map_or("0", |sample| &sample.value.1);
-    Ok((lines.parse().with_context(|| format!("the server has sent the count {lines:?}"))?, response.warnings))
+    Ok((lines.parse().with_context(|| format!("the server sent the invalid count {lines:?}"))?, response.warnings))
 }
 
 /// Returns the newest lines of `range`, newest first.
@@ -122,7 +124,9 @@ async fn read(session: &Session, log: &LogExpr, range: Range, limit: usize) -> a
         ("limit", limit.to_string()),
     ];
     let response: Envelope<QueryData> = session.client.get("loki/api/v1/query_range", params).await?;
-    let QueryResult::Streams(streams) = response.data.result else { bail!("the server has sent no lines") };
+    let QueryResult::Streams(streams) = response.data.result else {
+        bail!("the result of the log query is not a list of streams")
+    };
     let mut lines = paging::lines(streams);
     lines.sort_by_key(|line| std::cmp::Reverse(line.timestamp));
     Ok(lines)

@@ -82,7 +82,7 @@ impl Flushes {
 
     /// Polls the ring until every ingester has flushed the rows that it had at the time of `ring`.
     async fn watch(&self, server: &Client, ring: Ring) -> anyhow::Result<()> {
-        let time = ring.now.parse().context("the time of Skald's ring")?;
+        let time = ring.now.parse().context("cannot parse the time in Skald's response to /ring")?;
         let mut lagging = ring.lagging(time);
         if lagging.is_empty() {
             return Ok(());
@@ -133,7 +133,7 @@ impl Ring {
     async fn read(server: &Client) -> anyhow::Result<Self> {
         let ring: Self = server.get("ring", Vec::new()).await?;
         let is_skald = ring.shards.iter().all(|member| member.flushed_timestamp.is_some());
-        ensure!(is_skald, "--addr is Loki or an older version of Skald");
+        ensure!(is_skald, "the ring at --addr reports no flush times, as with Loki or an older version of Skald");
         Ok(ring)
     }
 

@@ -56,7 +56,9 @@ pub(super) async fn run(
                 (format!("{tenant} {}", date(day.day)), (day.times.0.max(times.0), day.times.1.min(times.1)));
             let selectors = match &args.selector {
                 Some(selector) => vec![selector.clone()],
-                None => all_streams(&loki, times).await.with_context(|| format!("{name}: Loki's label names"))?,
+                None => all_streams(&loki, times)
+                    .await
+                    .with_context(|| format!("{name}: cannot fetch Loki's label names"))?,
             };
             for query in selectors.iter().flat_map(|selector| Query::all(selector, times, day.bytes)) {
                 queries += 1;

@@ -111,16 +111,16 @@ impl<'a> Pusher<'a> {
                 let is_void = error.downcast_ref::<ServerError>().is_some_and(|it| it.code == ErrorCode::NothingStored);
                 self.sent.void += u64::from(is_void);
                 if self.sent.rejected <= REJECTED_MAX {
-                    self.warn(&format!("lines were refused: {error:#}"));
+                    self.warn(&format!("lines were rejected: {error:#}"));
                 }
                 ensure!(
                     self.sent.rejected < REJECTED_MAX || !self.is_one_stream,
-                    "lines of {REJECTED_MAX} requests were refused"
+                    "stopping, because lines of {REJECTED_MAX} requests were rejected"
                 );
             }
             Outcome::GivenUp(error, tries) => {
                 let sent = counted(self.sent.lines, "line");
-                return Err(error.context(format!("given up after {tries} tries and {sent} sent")));
+                return Err(error.context(format!("push failed after {tries} tries, with {sent} sent")));
             }
         }
         self.sent.lines += batch.lines;
@@ -171,7 +171,7 @@ impl<'a> Pusher<'a> {
     pub(super) fn finish(self, files: u64) -> anyhow::Result<()> {
         self.progress.finish_and_clear();
         let Sent { lines, entries, bytes, requests, rejected, .. } = self.sent;
-        ensure!(!self.was_all_refused(), "the server refused all {}, and stored none", counted(lines, "line"));
+        ensure!(!self.was_all_refused(), "the server rejected all {}, and stored none", counted(lines, "line"));
         let requests = counted(requests, "request");
         let mut text = format!("sent {} ({})", counted(lines, "line"), table::bytes(bytes));
         text += &if files == 0 { format!(" in {requests}") } else { format!(" of {}", counted(files, "file")) };
@@ -182,7 +182,7 @@ impl<'a> Pusher<'a> {
             text += &format!(", of which retention hides {expired}");
         }
         self.session.notes.print(&text);
-        ensure!(rejected == 0, "lines of {rejected} of {requests} were refused");
+        ensure!(rejected == 0, "lines of {rejected} of {requests} were rejected");
         Ok(())
     }
 }

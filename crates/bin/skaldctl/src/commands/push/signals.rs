@@ -23,7 +23,7 @@ const REPEAT_MIN: Duration = Duration::from_millis(200);
 /// # Errors
 /// If `push` fails, or signals cannot be handled.
 pub(super) async fn run(push: impl Future<Output = anyhow::Result<()>>, stop: &Stop) -> anyhow::Result<()> {
-    let mut signals = Signals::listen().context("cannot wait for signals")?;
+    let mut signals = Signals::listen().context("cannot install the signal handlers")?;
     let mut push = pin!(push);
     let number = tokio::select! {
         biased;

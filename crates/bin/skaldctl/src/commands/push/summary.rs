@@ -42,9 +42,9 @@ impl Remark {
             Assumption::UnusedTimes => {
                 ("lines get the current time in place of their own", None, "--parse-time keeps their own")
             }
-            Assumption::NoTimes => ("no time is recognised, so lines get that of the last change", None, TIME),
+            Assumption::NoTimes => ("no time is recognised, so lines get the file's modification time", None, TIME),
             Assumption::FewTimes => (
-                "no time is recognised in most lines, so they get that of a neighbour",
+                "no time is recognised in most lines, so they get that of a neighbouring line",
                 None,
                 "see --time-format, --time-field and --firstline",
             ),

@@ -121,7 +121,10 @@ async fn plan(session: &Session, args: &RulesSyncArgs) -> anyhow::Result<(Groups
         for group in file.groups {
             let key = (namespace.clone(), group.name.clone());
             if local.insert(key, group).is_some() {
-                bail!("{}: a group of namespace {namespace} stands in several files", path.display());
+                bail!(
+                    "{}: a group of namespace {namespace} is defined in several files; rename or remove one",
+                    path.display()
+                );
             }
         }
         namespaces.push(namespace);
@@ -137,7 +140,7 @@ async fn plan(session: &Session, args: &RulesSyncArgs) -> anyhow::Result<(Groups
 /// A server's groups by namespace.
 async fn fetch_rules(session: &Session) -> anyhow::Result<BTreeMap<String, Vec<RuleGroup>>> {
     match session.client.text(API, Duration::MAX).await {
-        Ok(text) => listing_from_yaml(&text).context("the server's rules"),
+        Ok(text) => listing_from_yaml(&text).context("cannot parse the rule groups that the server returned"),
         Err(error) if is_empty(&error) => Ok(BTreeMap::new()),
         Err(error) => Err(error),
     }
@@ -171,7 +174,9 @@ fn unchanged(local: &Groups, changes: &[((String, String), Change)]) -> usize {
 
 fn stem(path: &Path) -> anyhow::Result<String> {
     let stem = path.file_stem().and_then(|stem| stem.to_str());
-    Ok(stem.with_context(|| format!("{} has no name for a namespace; give --namespace", path.display()))?.to_owned())
+    Ok(stem
+        .with_context(|| format!("cannot derive a namespace from the file name {}; give --namespace", path.display()))?
+        .to_owned())
 }
 
 #[cfg(test)]

@@ -52,7 +52,7 @@ pub(super) async fn scan_all(
             return Ok(scans);
         }
     }
-    bail!("objects keep vanishing before they are read; try again")
+    bail!("objects keep disappearing from the bucket before they can be read; try again")
 }
 
 /// Returns `None` if the object no longer exists.

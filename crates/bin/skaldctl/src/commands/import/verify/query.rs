@@ -104,7 +104,7 @@ impl<'a> Query<'a> {
                 }
                 entries.into_iter().map(|entry| format!("{} {:?}", entry.timestamp, entry.line)).collect()
             }
-            _ => bail!("unexpected type of result"),
+            _ => bail!("the query returned an unexpected result type"),
         };
         items.sort_unstable();
         Ok(items)
