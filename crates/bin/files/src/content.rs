@@ -109,7 +109,10 @@ impl Content<'_> {
 
     pub(crate) fn read(&self, file: LogFile, input: &mut dyn Read, emit: Emit<'_>) -> Result<()> {
         let content = Decompressed::open(input)?;
-        ensure!(content.archive.is_none() || file.depth < DEPTH_MAX, "it lies within {DEPTH_MAX} other archives");
+        ensure!(
+            content.archive.is_none() || file.depth < DEPTH_MAX,
+            "it is nested within {DEPTH_MAX} other archives; unpack them first"
+        );
         match content.archive {
             Some(Archive::Tar) => {
                 archives::each_of_tar(content.bytes, &mut |member| self.read_member(&file, member, emit))

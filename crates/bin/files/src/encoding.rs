@@ -108,7 +108,7 @@ impl<'a> Decompressed<'a> {
             Some(Compression::Bzip2) => (Some("bzip2"), Box::new(MultiBzDecoder::new(buffered))),
             Some(Compression::Xz) => (Some("xz"), Box::new(XzReader::new(buffered, true))),
             Some(Compression::Unsupported(name, program)) => {
-                return Err(unsupported(&format!("it is compressed with {name}; send what {program} makes of it")));
+                return Err(unsupported(&format!("it is compressed with {name}; push the output of {program}")));
             }
         };
         let header_bytes = TAR_MARK_AT + TAR_MARKS[0].len();
@@ -132,7 +132,7 @@ impl<'a> Decompressed<'a> {
             Some(Encoding::Utf16(Order::Little)) => (Some("UTF-16, little endian"), Some(UTF_16LE)),
             Some(Encoding::Utf16(Order::Big)) => (Some("UTF-16, big endian"), Some(UTF_16BE)),
             Some(Encoding::Utf32) => {
-                return Err(unsupported("it is UTF-32; send what iconv -f utf-32 -t utf-8 makes of it"));
+                return Err(unsupported("it is UTF-32; push the output of iconv -f utf-32 -t utf-8"));
             }
         };
         Ok(Text { formats: self.compression.into_iter().chain(name).collect(), encoding, bytes: Box::new(text) })
@@ -267,8 +267,8 @@ mod tests {
     #[test]
     fn other_formats_are_named() {
         let table: [(&[u8], &str); 2] = [
-            (b"\x04\x22\x4d\x18", "it is compressed with lz4; send what lz4 -dc makes of it"),
-            (b"\xff\xfe\0\0a\0\0\0", "it is UTF-32; send what iconv -f utf-32 -t utf-8 makes of it"),
+            (b"\x04\x22\x4d\x18", "it is compressed with lz4; push the output of lz4 -dc"),
+            (b"\xff\xfe\0\0a\0\0\0", "it is UTF-32; push the output of iconv -f utf-32 -t utf-8"),
         ];
         for (input, expect) in table {
             assert_eq!(read(input).unwrap_err(), expect);

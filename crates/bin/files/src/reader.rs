@@ -95,7 +95,7 @@ pub fn read_lines(path: &Path, note: impl Fn(&str), mut emit: impl FnMut(Chunk) 
     let content = open(path).and_then(Decompressed::open).with_context(unreadable)?;
     ensure!(
         content.archive != Some(Archive::Zip),
-        "{}: it is compressed with zip; send what unzip -p makes of it",
+        "{}: it is compressed with zip; push the output of unzip -p",
         unreadable()
     );
     let text = content.text().with_context(unreadable)?;

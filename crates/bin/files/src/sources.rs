@@ -95,7 +95,9 @@ impl Sources {
         } else {
             match fs::metadata(&path).and_then(|metadata| self.add_found(&path, &metadata)) {
                 Ok(()) => return,
-                Err(error) if error.kind() == io::ErrorKind::NotFound => Reason::NoLog("it leads nowhere"),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                    Reason::NoLog("it is a broken link, or no longer exists")
+                }
                 Err(error) => Reason::Unreadable(error.to_string()),
             }
         };

@@ -157,8 +157,8 @@ fn verbatim_text_changes_only_if_it_is_one_array() {
 #[test]
 fn damage_is_named_after_the_records_before_it() {
     for (text, count, note) in [
-        ("[\n{\"a\":1},\n{\"a\":", 1, "its JSON ends within record 2"),
-        ("{\n\"a\":1}\n{a}", 1, "record 2 is no JSON"),
+        ("[\n{\"a\":1},\n{\"a\":", 1, "its JSON is cut off in record 2"),
+        ("{\n\"a\":1}\n{a}", 1, "record 2 is not valid JSON"),
         ("\x07\0\0\0root\n", 0, "a is left out: it is binary"),
         ("__REALTIME_TIMESTAMP=1\n\nM=a", 1, "1 of its entries are incomplete or have no time"),
     ] {

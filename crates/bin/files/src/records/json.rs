@@ -54,7 +54,11 @@ pub(super) fn split(mut text: impl Read, out: &mut Chunks<'_>) -> Result<()> {
         buffer[..length].iter().try_for_each(|byte| splitter.add(*byte, out))?;
         out.flush()?;
     }
-    ensure!(splitter.record.is_empty() && splitter.list.is_none(), "its JSON ends within record {}", splitter.done + 1);
+    ensure!(
+        splitter.record.is_empty() && splitter.list.is_none(),
+        "its JSON is cut off in record {}",
+        splitter.done + 1
+    );
     Ok(())
 }
 
@@ -122,7 +126,8 @@ impl Splitter {
             return Ok(());
         }
         self.done += 1;
-        serde_json::from_slice::<IgnoredAny>(&record).with_context(|| format!("record {} is no JSON", self.done))?;
+        serde_json::from_slice::<IgnoredAny>(&record)
+            .with_context(|| format!("record {} is not valid JSON", self.done))?;
         out.add(record)
     }
 }
