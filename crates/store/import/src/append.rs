@@ -79,7 +79,7 @@ impl Appender {
                 return Ok(());
             }
         }
-        Err(ImportError::Stale("garbage collection has overtaken every upload"))
+        Err(ImportError::Stale("the compactor's garbage collection ran during every attempt to upload a segment"))
     }
 
     /// Commits `change` on the newest root. Returns false if it no longer [fits](Change::still_fits).
@@ -106,13 +106,13 @@ impl Appender {
             if let RootOutcome::Committed(content) = outcome {
                 // After a long pause, the create may have reused a generation that was collected meanwhile.
                 if !self.cursor.is_fresh() {
-                    return Err(ImportError::Stale("the process was paused during a commit"));
+                    return Err(ImportError::Stale("a commit to the catalog took too long to be confirmed"));
                 }
                 self.cursor.committed(content);
                 return Ok(true);
             }
         }
-        Err(ImportError::Stale("other processes have won every commit"))
+        Err(ImportError::Stale("every commit to the catalog conflicted with another process"))
     }
 
     fn now(&self) -> Timestamp {

@@ -11,10 +11,10 @@ use skald_segment::{SegmentError, WriteError};
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
     /// Loki's bucket cannot be read.
-    #[error("Loki's bucket: {0}")]
+    #[error("cannot read Loki's bucket: {0}")]
     Source(#[source] BlobError),
     /// Skald's bucket cannot be read or written.
-    #[error("Skald's bucket: {0}")]
+    #[error("cannot use Skald's bucket: {0}")]
     Destination(#[from] CatalogError),
     /// One of Skald's segments is damaged, so its rows cannot be compared.
     #[error("{key} in Skald's bucket is damaged (see `skaldctl bucket verify`): {source}")]
@@ -34,10 +34,10 @@ pub enum ImportError {
     #[error("cannot apply delete requests: {0}")]
     Deletes(String),
     /// A retention rule is invalid.
-    #[error("retention of tenant {0}")]
+    #[error("invalid retention settings of tenant {0}")]
     Retention(String),
     /// A temporary file failed.
-    #[error("temporary file (see --temp-dir): {0}")]
+    #[error("cannot use a temporary file (see --temp-dir): {0}")]
     Temporary(#[from] io::Error),
     /// The segment writer rejected rows.
     #[error("cannot write a segment: {0}")]
@@ -47,7 +47,7 @@ pub enum ImportError {
     Blocking(#[from] BlockingError),
     /// A bucket changed in a way that invalidates the work in progress. The importer plans the day again, and returns
     /// this error only after several attempts without progress.
-    #[error("the buckets keep changing: {0}")]
+    #[error("the buckets keep changing: {0}; run the command again to continue")]
     Stale(&'static str),
 }
 

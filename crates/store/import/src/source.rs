@@ -72,7 +72,12 @@ impl Source {
         let newest_ms = files.iter().map(|file| file.modified_ms).max().unwrap_or_default();
         for file in files.iter().filter(|file| file.modified_ms >= newest_ms - DELETES_LAG_MS_MAX) {
             let packed = client.get(bucket, &file.key).await?;
-            let packed = packed.ok_or_else(|| ImportError::Deletes(format!("{} disappeared", file.key)))?;
+            let packed = packed.ok_or_else(|| {
+                ImportError::Deletes(format!(
+                    "{} disappeared from Loki's bucket after it was listed; run the import again",
+                    file.key
+                ))
+            })?;
             let requests = blocking(move || parse_deletes(&packed)).await?;
             let damaged = |error| ImportError::Deletes(format!("{}: {error} (see --ignore-delete-requests)", file.key));
             for request in requests.map_err(damaged)? {

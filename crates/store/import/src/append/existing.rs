@@ -82,7 +82,9 @@ pub(crate) async fn read_index(catalog: &Catalog, entry: &Entry) -> Result<Secti
 
 fn read_error(error: BlobError) -> ImportError {
     match error {
-        BlobError::NotFound { .. } => ImportError::Stale("a segment of Skald's has disappeared"),
+        BlobError::NotFound { .. } => {
+            ImportError::Stale("a segment disappeared from Skald's bucket while it was being read")
+        }
         other => ImportError::destination(other),
     }
 }

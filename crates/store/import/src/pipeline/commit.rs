@@ -72,7 +72,7 @@ fn check(pack: &Pack, newest: &Content) -> Result<()> {
     for target in pack.targets.values() {
         let mut finished = newest.root().deletes.iter().filter(|request| target.must_apply(request));
         if !finished.all(|request| target.finished_deletes.iter().any(|applied| applied.id() == request.id())) {
-            return Err(ImportError::Stale("a delete request of Skald's has finished"));
+            return Err(ImportError::Stale("a delete request finished in Skald in the meantime"));
         }
         if target.shared_run.is_some() && has_new_rows(target, newest, &pack.position.writer) {
             return Err(ImportError::Stale("Skald has received more lines of this day"));

@@ -46,7 +46,7 @@ enum ObjectKind {
 /// Reason why a chunk cannot be read. The import continues without it.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Absent {
-    #[error("the index lists it, but it does not exist")]
+    #[error("Loki's index lists it, but it does not exist")]
     Missing,
     #[error("it is archived: restore it and import again, or leave out its day with --from")]
     Archived,
