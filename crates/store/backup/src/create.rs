@@ -65,7 +65,11 @@ pub async fn create(
 pub async fn save_deletes(catalog: &Catalog, repository: &Repository) -> Result<()> {
     let cluster = Bucket::cluster(catalog);
     if cluster.get(keys::RESTORE_KEY).await?.is_some() {
-        return Err(BackupError::Refused("a restore into Skald's bucket has not finished".into()));
+        return Err(BackupError::Refused(
+            "a restore into Skald's bucket has not finished: complete it with `skaldctl \
+             backup restore` before making a backup"
+                .into(),
+        ));
     }
     if cluster.trace_of_cluster().await?.is_none() && cluster.list(keys::DELETES_PREFIX).await?.is_empty() {
         return Err(BackupError::Refused("Skald's bucket is empty: check --config.file or --folder".into()));
@@ -105,10 +109,12 @@ impl Creation<'_> {
             if is_final && self.publish(&id, &manifest).await? {
                 return Ok(Created { id, manifest, copied_bytes: self.copied_bytes });
             }
-            self.repository.progress.note("some objects could not be copied: continuing from the newest root");
+            self.repository.progress.note("some objects could not be copied: retrying with the newest catalog version");
             self.reuse = Reuse::Listed;
         }
-        Err(BackupError::Refused("objects are collected faster than they are copied: raise --concurrency".into()))
+        Err(BackupError::Refused(
+            "objects keep disappearing from the bucket before the backup can copy them: raise --concurrency".into(),
+        ))
     }
 
     async fn pass(&mut self) -> Result<Manifest> {

@@ -8,10 +8,10 @@ use skald_runtime::BlockingError;
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     /// The cluster's bucket failed.
-    #[error("Skald's bucket: {0}")]
+    #[error("cannot use Skald's bucket: {0}")]
     Cluster(#[source] CatalogError),
     /// The repository's bucket failed.
-    #[error("the repository: {0}")]
+    #[error("cannot use the backup repository: {0}")]
     Repository(#[source] CatalogError),
     /// An object of the repository is missing or differs from what was written.
     #[error("{key} in the repository {problem}")]

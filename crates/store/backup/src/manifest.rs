@@ -107,7 +107,7 @@ impl Manifest {
     pub fn decode(bytes: &[u8]) -> Result<Self, &'static str> {
         match version_and_body(bytes)? {
             (VERSION, body) => Self::read(&mut Reader::new(body)).ok_or("is malformed"),
-            _ => Err("was written by a newer release"),
+            _ => Err("was written by a newer release of skaldctl"),
         }
     }
 

@@ -90,7 +90,7 @@ impl Merge<'_> {
         for _ in 1..ATTEMPTS_MAX {
             match self.attempt(key).await {
                 Err(BackupError::Append(ImportError::Stale(reason))) => {
-                    self.repository.progress.note(&format!("{reason}: comparing again"));
+                    self.repository.progress.note(&format!("{reason}: comparing the backup with the cluster again"));
                 }
                 outcome => return outcome,
             }

@@ -139,7 +139,7 @@ async fn is_create_running(repository: &Repository, lease: &Lease<'_>) -> Result
     if first.is_empty() {
         return Ok(false);
     }
-    repository.progress.note("waiting to see whether a create is still running");
+    repository.progress.note("waiting to see whether a `skaldctl backup create` is still running");
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let current = lease.rivals(Holder::Create).await?;

@@ -68,7 +68,7 @@ impl Repository {
         found.ok_or_else(|| {
             BackupError::Refused(match id {
                 Some(id) => format!("the repository has no backup {id}: see `skaldctl backup list`"),
-                None => "the repository has no backup".to_owned(),
+                None => "the repository has no backup: check --repo or --repo-config".to_owned(),
             })
         })
     }
@@ -167,7 +167,7 @@ impl Repository {
     pub(crate) async fn read_object(&self, key: &str, copy: &ObjectCopy) -> Result<Result<Bytes, Fault>> {
         let problem = match self.read(copy).await {
             Err(BackupError::Damaged { problem, .. }) => problem,
-            Err(error) if error.is_not_served() => "is not served, and may come back",
+            Err(error) if error.is_not_served() => "cannot be read at the moment; try again later",
             outcome => return outcome.map(Ok),
         };
         Ok(Err(Fault { key: key.to_owned(), reason: format!("its copy in the repository {problem}") }))

@@ -127,7 +127,7 @@ impl Live {
                 return Ok(());
             }
         }
-        Err(ImportError::Stale("a compactor has changed the same sections").into())
+        Err(ImportError::Stale("a compactor changed the same sections during the restore").into())
     }
 
     fn all_requests(&self) -> DeleteLedger {

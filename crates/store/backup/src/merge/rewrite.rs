@@ -155,7 +155,7 @@ impl<'a> Rewrite<'a> {
 fn check_deletes(prepared: &Root, newest: &Content) -> Result<(), ImportError> {
     for finished in newest.root().deletes.iter().filter(|request| !request.is_pending()) {
         if !prepared.deletes.iter().any(|request| request.number == finished.number && !request.is_pending()) {
-            return Err(ImportError::Stale("a delete request has finished"));
+            return Err(ImportError::Stale("a delete request finished during the restore"));
         }
     }
     Ok(())
