@@ -60,22 +60,22 @@ impl Users {
             return Err("basic authentication allows no colon in a name".to_owned());
         }
         if entry.tenants.is_empty() && entry.rights.iter().any(|right| !right.is_cluster_wide()) {
-            return Err("its rights need tenants: name some, or \"*\"".to_owned());
+            return Err("its rights need tenants: list some in `tenants`, or \"*\"".to_owned());
         }
         let password = entry.password.as_deref().map(str::parse::<PasswordHash>).transpose();
         let password = password.map_err(|error| format!("password: {error}"))?;
         if password.is_none() && entry.tokens.is_empty() {
-            return Err("it has neither a password nor tokens".to_owned());
+            return Err("it has neither a password nor tokens; `skaldctl users add` creates them".to_owned());
         }
         for token in &entry.tokens {
             let hash = token.parse().map_err(|error| format!("tokens: {error}"))?;
             if let Some(other) = self.tokens.insert(hash, Arc::clone(&user)) {
-                return Err(format!("tokens: {:?} has the same one", other.name()));
+                return Err(format!("tokens: the user {:?} has the same token; give each user its own", other.name()));
             }
         }
         self.passwords.extend(password.clone());
         match self.names.insert(name.to_owned(), (user, password)) {
-            Some(_) => Err("the name is there twice".to_owned()),
+            Some(_) => Err("the name is listed twice".to_owned()),
             None => Ok(()),
         }
     }
@@ -118,7 +118,7 @@ impl Users {
     pub fn with_identity(&self, identity: &Identity) -> Result<User, String> {
         let own = self.subjects.get(&identity.name);
         if own.is_some() && !identity.is_name_verified {
-            return Err("its mail address is not verified".to_owned());
+            return Err("its email address is not verified (claim email_verified)".to_owned());
         }
         let groups: &[String] = match &identity.groups {
             Ok(groups) => groups,
@@ -156,7 +156,7 @@ fn add_role(roles: &mut HashMap<String, Role>, name: &str, origin: Origin, entry
         return Err("it logs in at the identity provider, and can have no password or tokens".to_owned());
     }
     match roles.insert(name.to_owned(), role_of(origin, entry)?) {
-        Some(_) => Err("the name is there twice".to_owned()),
+        Some(_) => Err("the name is listed twice".to_owned()),
         None => Ok(()),
     }
 }
@@ -200,7 +200,10 @@ mod tests {
         for (text, expect) in [
             (String::new(), "missing field `users`"),
             ("alice:hunter2".to_owned(), "expected struct File"),
-            ("users: [{name: a, password: hunter2, rights: []}]".to_owned(), "user \"a\": password: it is no hash"),
+            (
+                "users: [{name: a, password: hunter2, rights: []}]".to_owned(),
+                "user \"a\": password: it is not an Argon2 or bcrypt hash",
+            ),
             ("users: [{name: a, tokens: hunter2, rights: []}]".to_owned(), "users[0].tokens: expected a sequence"),
             ("users: [{name: a, tokens: [hunter2], rights: []}]".to_owned(), "tokens: it is not `sha256:`"),
             ("users: [{name: a, password:hunter2, rights: []}]".to_owned(), "unknown field, expected one of"),
@@ -215,8 +218,8 @@ mod tests {
             (format!("users: [{{{good}, selectors: {{t: a, t: b}}}}]"), "two selectors"),
             (format!("users: [{{{good}, group: g}}]"), "exactly one of"),
             (format!("users: [{{subject: s, {token}}}]"), "no password or tokens"),
-            (format!("users: [{{{good}}}, {{{good}}}]"), "the name is there twice"),
-            (format!("users: [{{name: a, {token}}}, {{name: b, {token}}}]"), "\"a\" has the same one"),
+            (format!("users: [{{{good}}}, {{{good}}}]"), "the name is listed twice"),
+            (format!("users: [{{name: a, {token}}}, {{name: b, {token}}}]"), "\"a\" has the same token"),
             (format!("users: [{{name: 'a:b', {token}}}]"), "no colon"),
         ] {
             let error = Users::parse(&text).unwrap_err();

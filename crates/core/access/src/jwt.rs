@@ -109,14 +109,14 @@ impl Provider {
             return reject("it is neither an access token nor an ID token");
         }
         let Some(expires) = claims.get("exp").and_then(Value::as_f64) else {
-            return reject("it has no time of expiry");
+            return reject("it has no expiry time (claim exp)");
         };
         let until_secs = expires + LEEWAY_SECS;
         if now_secs >= until_secs {
             return Err(JwtError::Expired);
         }
         if claims.get("nbf").is_some_and(|from| from.as_f64().is_none_or(|from| now_secs + LEEWAY_SECS < from)) {
-            return reject("it is not valid yet");
+            return reject("it is not valid yet (claim nbf)");
         }
         Ok(Verified { identity: self.identity(&claims).map_err(JwtError::Claims)?, until_secs, signer })
     }
@@ -133,7 +133,9 @@ impl Provider {
 
     fn identity(&self, claims: &Claims) -> Result<Identity, String> {
         let name = claims.find(&self.name_claim)?.and_then(Value::as_str);
-        let name = name.ok_or_else(|| format!("it has no text in {:?} (auth.jwt.name_claim)", self.name_claim))?;
+        let name = name.ok_or_else(|| {
+            format!("its claim {:?} (auth.jwt.name_claim) is missing or not a string", self.name_claim)
+        })?;
         let is_mail_verified = claims.get("email_verified").is_none_or(|value| *value == true || *value == "true");
         Ok(Identity {
             name: name.to_owned(),

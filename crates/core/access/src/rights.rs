@@ -64,6 +64,8 @@ impl FromStr for Right {
 
     fn from_str(name: &str) -> Result<Self, String> {
         let found = Self::ALL.into_iter().find(|right| right.name() == name);
-        found.ok_or_else(|| format!("{name:?} is no right, expected one of {}", Self::ALL.map(Self::name).join(", ")))
+        found.ok_or_else(|| {
+            format!("{name:?} is not a known right, expected one of {}", Self::ALL.map(Self::name).join(", "))
+        })
     }
 }

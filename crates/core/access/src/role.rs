@@ -51,7 +51,9 @@ impl Role {
     /// Checks that no right shows what `selectors` hide.
     pub(crate) fn check_rights(&self, selectors: &Selectors) -> Result<(), String> {
         match self.rights.iter().find(|right| right.is_cluster_wide() && !selectors.is_empty()) {
-            Some(right) => Err(format!("selectors do not go with the right \"{right}\", which covers all streams")),
+            Some(right) => {
+                Err(format!("selectors cannot be combined with the right \"{right}\", which covers all streams"))
+            }
             None => Ok(()),
         }
     }

@@ -59,7 +59,7 @@ impl FromStr for PasswordHash {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let none = || "it is no hash of Argon2 or bcrypt; `skaldctl users add` makes one".to_owned();
+        let none = || "it is not an Argon2 or bcrypt hash; `skaldctl users add` makes one".to_owned();
         if text.starts_with("$argon2") {
             let hash = phc::PasswordHash::new(text).ok().filter(|hash| hash.hash.is_some()).ok_or_else(none)?;
             Algorithm::new(hash.algorithm.as_str()).map_err(|_| none())?;
@@ -155,10 +155,10 @@ mod tests {
             assert!(hash.matches("pässword".as_bytes()) && !hash.matches(b"password"), "{text}");
         }
         for (text, expect) in [
-            ("hunter2".to_owned(), "no hash"),
-            ("$apr1$hunter2$x".to_owned(), "no hash"),
-            ("$argon2id$v=19$m=8,t=1,p=1".to_owned(), "no hash"),
-            (argon2.as_str().replace("argon2id", "argon2x"), "no hash"),
+            ("hunter2".to_owned(), "not an Argon2 or bcrypt hash"),
+            ("$apr1$hunter2$x".to_owned(), "not an Argon2 or bcrypt hash"),
+            ("$argon2id$v=19$m=8,t=1,p=1".to_owned(), "not an Argon2 or bcrypt hash"),
+            (argon2.as_str().replace("argon2id", "argon2x"), "not an Argon2 or bcrypt hash"),
             (argon2.as_str().replace("m=19456", "m=4194304"), "at most m=131072"),
             (bcrypt.replace("$04$", "$31$"), "between 4 and 14"),
         ] {

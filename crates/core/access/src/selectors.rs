@@ -43,7 +43,7 @@ impl Selectors {
     /// Checks that each selector is for one of `tenants`. A mistyped tenant would leave the real one unrestricted.
     pub(crate) fn check(&self, tenants: &Tenants) -> Result<(), String> {
         match self.unlisted(tenants).filter(|_| !tenants.contains(ANY_TENANT)) {
-            Some(id) => Err(format!("there is a selector for \"{id}\", which is none of the user's tenants")),
+            Some(id) => Err(format!("there is a selector for \"{id}\", which is not among the user's tenants")),
             None => Ok(()),
         }
     }

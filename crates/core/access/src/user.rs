@@ -218,9 +218,9 @@ mod tests {
         for (made, expect) in [
             (user("team:a", &[], &[]), "unsupported character ':'"),
             (user("a|b", &[], &[]), "unsupported character '|'"),
-            (user("shop", &[], &[("shpo", r#"{a="b"}"#)]), "none of the user's tenants"),
+            (user("shop", &[], &[("shpo", r#"{a="b"}"#)]), "not among the user's tenants"),
             (user("a", &[], &[("a", "{}")]), "names no label"),
-            (user("a", &[Right::Operate], &[("a", r#"{a="b"}"#)]), "do not go with the right \"operate\""),
+            (user("a", &[Right::Operate], &[("a", r#"{a="b"}"#)]), "cannot be combined with the right \"operate\""),
         ] {
             assert!(made.clone().unwrap_err().contains(expect), "{made:?}");
         }

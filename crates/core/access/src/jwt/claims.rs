@@ -37,9 +37,9 @@ impl Claims {
     /// Looks up a claim. Each dot in `path` either selects a nested claim or is part of a name.
     pub(super) fn find(&self, path: &str) -> Result<Option<&Value>, String> {
         if self.get(LEFT_OUT).is_some_and(|names| names.get(path).is_some()) {
-            return Err(format!("the provider has left out {path:?} for its size"));
+            return Err(format!("the identity provider has left out the claim {path:?} because of its size"));
         }
-        find_in(&self.0, path).map_err(|problem| format!("{path:?} {problem}"))
+        find_in(&self.0, path).map_err(|problem| format!("the claim {path:?} {problem}"))
     }
 
     /// Reads a list of strings, or a single string.
@@ -47,7 +47,8 @@ impl Claims {
         match self.find(path)? {
             None => Ok(Vec::new()),
             Some(Value::String(text)) => Ok(vec![text.clone()]),
-            Some(list) => serde_json::from_value(list.clone()).map_err(|_| format!("{path:?} must be a list of texts")),
+            Some(list) => serde_json::from_value(list.clone())
+                .map_err(|_| format!("the claim {path:?} must be a list of strings")),
         }
     }
 
@@ -68,7 +69,9 @@ impl Claims {
         };
         let selectors = object.and_then(|object| serde_json::from_value::<BTreeMap<String, String>>(object).ok());
         let selectors = selectors.filter(|selectors| !selectors.is_empty());
-        selectors.ok_or_else(|| format!("{path:?} must be an object with one selector for each tenant, and not empty"))
+        selectors.ok_or_else(|| {
+            format!("the claim {path:?} must be an object with one selector for each tenant, and not empty")
+        })
     }
 }
 
@@ -80,7 +83,7 @@ fn find_in<'a>(object: &'a Map<String, Value>, path: &str) -> Result<Option<&'a 
             Some(Value::Object(parent)) => {
                 let nested = find_in(parent, &path[dot + 1..])?;
                 if found.is_some() && nested.is_some() {
-                    return Err("is there twice");
+                    return Err("appears twice");
                 }
                 found = found.or(nested);
             }
@@ -88,7 +91,7 @@ fn find_in<'a>(object: &'a Map<String, Value>, path: &str) -> Result<Option<&'a 
             None => {}
         }
     }
-    if found.is_none() && has_malformed_parent { Err("is within a claim that is no object") } else { Ok(found) }
+    if found.is_none() && has_malformed_parent { Err("is nested in a claim that is not an object") } else { Ok(found) }
 }
 
 /// An object without repeated keys. JSON parsers silently keep the last value of such a key.

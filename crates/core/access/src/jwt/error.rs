@@ -16,6 +16,6 @@ pub enum JwtError {
     #[error("the token has expired")]
     Expired,
     /// The signature is valid, but the header or the claims are not acceptable.
-    #[error("the token is refused: {0}")]
+    #[error("the token is rejected: {0}")]
     Claims(String),
 }

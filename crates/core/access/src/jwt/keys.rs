@@ -38,8 +38,8 @@ impl Keys {
     /// # Errors
     /// When `text` is not a key set.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let set: Value = serde_json::from_str(text).map_err(|error| format!("it is no JSON: {error}"))?;
-        let listed = set["keys"].as_array().ok_or("it is no JSON Web Key Set: the list \"keys\" is missing")?;
+        let set: Value = serde_json::from_str(text).map_err(|error| format!("it is not valid JSON: {error}"))?;
+        let listed = set["keys"].as_array().ok_or("it is not a JSON Web Key Set: the list \"keys\" is missing")?;
         Ok(Self(listed.iter().filter_map(Key::of).collect()))
     }
 
