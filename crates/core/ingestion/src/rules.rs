@@ -117,7 +117,9 @@ impl Action {
     fn compile(rule: &IngestionRule) -> Result<Self, String> {
         match rule.action {
             // An omitted selector must not discard everything that a tenant sends.
-            RuleAction::Drop if rule.selector.is_none() => Err("selector must be set; '{}' drops all lines".to_owned()),
+            RuleAction::Drop if rule.selector.is_none() => {
+                Err("selector must be set; to drop all lines, write '{}'".to_owned())
+            }
             RuleAction::Drop => Ok(Self::Drop),
             RuleAction::Sample => match rule.ratio {
                 Some(ratio @ 0.0..=1.0) => Ok(Self::Sample(ratio)),
@@ -232,7 +234,7 @@ mod tests {
             ("name: r, action: set_level", "level or field must be set"),
             ("name: r, action: set_level, level: error", "selector must be set"),
             ("name: r, action: set_level, selector: '{}', level: bad", "level 'bad' is not one of trace, debug, "),
-            ("name: r, action: set_level, level: info, field: a", "level cannot stand beside field"),
+            ("name: r, action: set_level, level: info, field: a", "level and field cannot both be set"),
             ("name: r, action: set_level, mapping: {1: info}", "field must be set"),
             ("name: r, action: set_level, selector: '{}', level: info, mapping: {1: info}", "field must be set"),
             ("name: r, action: set_level, field: http.status", "field: write 'http.status' as queries show it"),

@@ -36,11 +36,13 @@ struct Entry {
 impl LevelSetter {
     pub(crate) fn compile(rule: &IngestionRule) -> Result<Self, String> {
         let source = match (&rule.level, &rule.field) {
-            (Some(_), Some(_)) => Err("level cannot stand beside field: for a default, set it in an earlier rule"),
+            (Some(_), Some(_)) => Err("level and field cannot both be set: for a default, set it in an earlier rule"),
             (_, None) if !rule.mapping.is_empty() => Err("field must be set, to name the field that mapping reads"),
             (None, None) => Err("level or field must be set"),
             // Retention and later rules may remove lines by their level.
-            (Some(_), None) if rule.selector.is_none() => Err("selector must be set; '{}' gives all lines this level"),
+            (Some(_), None) if rule.selector.is_none() => {
+                Err("selector must be set; to give all lines this level, write '{}'")
+            }
             (Some(word), None) => Ok(Source::Constant(
                 named(word.as_bytes()).ok_or_else(|| format!("level '{word}' is not one of {LEVELS}"))?,
             )),
