@@ -6,7 +6,7 @@ use skald_memory::Shortage;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Interrupt {
     /// The host has cancelled the job.
-    #[error("nobody waits for the result")]
+    #[error("the request was cancelled before its evaluation finished")]
     Cancelled,
     /// The process has no memory for the job. Another attempt may succeed.
     #[error(transparent)]
