@@ -36,7 +36,7 @@ impl BlockedQuery {
             return Some(format!("blocked_queries has the type '{unknown}', expected metric, filter or limited"));
         }
         let error = self.regex.then(|| TextRegex::of_either_dialect(&self.pattern))?.err()?;
-        Some(format!("blocked_queries has a pattern that is no regular expression: {error}"))
+        Some(format!("blocked_queries has a pattern that is not a valid regular expression: {error}"))
     }
 
     fn types(&self) -> impl Iterator<Item = &str> {

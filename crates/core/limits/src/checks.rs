@@ -56,7 +56,7 @@ impl Limits {
         };
         check(
             self.ingestion_rate_mb.is_finite() && self.ingestion_rate_mb > 0.0,
-            "ingestion_rate_mb must be greater than 0, block_ingestion_until keeps a tenant out",
+            "ingestion_rate_mb must be greater than 0; to block a tenant's pushes, set block_ingestion_until",
         );
         check(
             self.ingestion_burst_size_mb.is_finite() && self.ingestion_burst_size_mb > 0.0,
@@ -64,7 +64,7 @@ impl Limits {
         );
         check(
             self.catch_up.rate_factor.is_finite() && self.catch_up.rate_factor > 0.0,
-            "catch_up.rate_factor must be greater than 0, catch_up.enabled switches catch-up off",
+            "catch_up.rate_factor must be greater than 0; to turn catch-up off, set catch_up.enabled to false",
         );
         check(!self.catch_up.min_age.is_zero(), "catch_up.min_age must be greater than 0");
         check(self.max_query_parallelism > 0, "max_query_parallelism must be greater than 0");

@@ -100,7 +100,7 @@ impl Step {
     fn check(&self) -> Result<(), String> {
         use Action::{DropEqual, HashMod, KeepEqual, LabelDrop, LabelKeep, LabelMap, Lowercase, Replace, Uppercase};
         if let Some(name) = self.source_labels.iter().find(|name| !is_label_name(name)) {
-            return Err(format!("source_labels: '{name}' is no label name"));
+            return Err(format!("source_labels: '{name}' is not a valid label name"));
         }
         let (target, replacement) = (&self.target_label, &self.replacement);
         let named = match self.action {
@@ -109,10 +109,10 @@ impl Step {
             _ => true,
         };
         if !named {
-            return Err(format!("target_label: '{target}' is no label name"));
+            return Err(format!("target_label: '{target}' is not a valid label name"));
         }
         if self.action == LabelMap && !is_name_template(replacement) {
-            return Err(format!("replacement: '{replacement}' is no label name"));
+            return Err(format!("replacement: '{replacement}' is not a valid label name"));
         }
         if self.action == HashMod && self.modulus == 0 {
             return Err("modulus must be greater than 0".to_owned());
@@ -260,20 +260,20 @@ mod tests {
     #[test]
     fn invalid_steps_are_rejected() {
         for (step, expect) in [
-            ("{}", "step 2: target_label: '' is no label name"),
-            ("{target_label: a-b}", "target_label: 'a-b' is no label name"),
-            ("{target_label: '${a'}", "target_label: '${a' is no label name"),
-            ("{target_label: 'a$'}", "target_label: 'a$' is no label name"),
+            ("{}", "step 2: target_label: '' is not a valid label name"),
+            ("{target_label: a-b}", "target_label: 'a-b' is not a valid label name"),
+            ("{target_label: '${a'}", "target_label: '${a' is not a valid label name"),
+            ("{target_label: 'a$'}", "target_label: 'a$' is not a valid label name"),
             ("{action: lowercase, source_labels: [a]}", "target_label: ''"),
             ("{action: keepequal, target_label: $1}", "target_label: '$1'"),
             ("{action: hashmod, target_label: a}", "modulus must be greater than 0"),
-            ("{action: labelmap, replacement: a.$1}", "replacement: 'a.$1' is no label name"),
-            ("{action: keep, source_labels: [a b]}", "source_labels: 'a b' is no label name"),
+            ("{action: labelmap, replacement: a.$1}", "replacement: 'a.$1' is not a valid label name"),
+            ("{action: keep, source_labels: [a b]}", "source_labels: 'a b' is not a valid label name"),
             ("{action: dropequal, target_label: a, regex: x}", "takes only source_labels and target_label"),
             ("{action: labeldrop, source_labels: [a]}", "takes only regex"),
             ("{action: uppercase, target_label: a, replacement: x}", "takes no replacement"),
             ("{action: rename}", "unknown variant `rename`"),
-            ("{action: keep, regex: '('}", "'(' is no regular expression"),
+            ("{action: keep, regex: '('}", "'(' is not a valid regular expression"),
             ("{action: keep, sources: [a]}", "unknown field `sources`"),
         ] {
             let text = format!("[{{target_label: a}}, {step}]");

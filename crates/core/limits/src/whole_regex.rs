@@ -55,7 +55,8 @@ impl Serialize for WholeRegex {
 impl<'de> Deserialize<'de> for WholeRegex {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        Self::new(&text).map_err(|error| de::Error::custom(format!("'{text}' is no regular expression: {error}")))
+        Self::new(&text)
+            .map_err(|error| de::Error::custom(format!("'{text}' is not a valid regular expression: {error}")))
     }
 }
 
