@@ -162,7 +162,7 @@ pub fn token_for(ring: &str, id: &str) -> u32 {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InstanceError {
     /// A field is too long for a gossip packet.
-    #[error("{field} of a ring instance has {bytes} bytes, at most {max} are possible")]
+    #[error("{field} of a ring instance has {bytes} bytes, but the limit is {max}; shorten it")]
     TooLong {
         /// Name of the field.
         field: &'static str,

@@ -11,8 +11,8 @@ const PEERS_FROM: u32 = 3;
 /// A running member beside which this release cannot run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "refuses to join: the {ring} {id} runs Skald {version}, and a rolling upgrade must come from 1.3.0 or later. Upgrade \
-     all processes to 1.3.0 first, or stop them all before you start this version"
+    "this process refuses to join: the {ring} {id} runs Skald {version}, and a rolling upgrade must come from 1.3.0 \
+     or later. Upgrade all processes to 1.3.0 first, or stop them all before you start this version"
 )]
 pub struct OldMember {
     ring: String,

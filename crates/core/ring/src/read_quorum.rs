@@ -39,8 +39,8 @@ enum Response {
 /// Too few witnesses responded. The text names the missing ones and the remedy, and clients see it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "too many ingesters failed to answer: {0}. Start the missing ingesters with their volumes, or forget those that \
-     are gone for good on the page /ring, which gives up the lines that only they had"
+    "too many ingesters failed to answer: {0}. Start the missing ingesters with their WAL disks, or forget those that \
+     are gone for good on the page /ring, which discards the lines that only they had"
 )]
 pub struct NoQuorum(String);
 
