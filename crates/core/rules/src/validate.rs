@@ -27,7 +27,9 @@ impl RuleGroup {
     fn within_limits(&self, problems: fn(&Self) -> Vec<String>) -> Vec<String> {
         let bytes = self.bytes();
         if bytes > MEMORY_BYTES_MAX {
-            return vec![format!("the group needs {bytes} bytes of memory, and may have {MEMORY_BYTES_MAX}")];
+            return vec![format!(
+                "the group needs {bytes} bytes of memory, but the limit is {MEMORY_BYTES_MAX}; split it"
+            )];
         }
         // The group, and its text or the messages that quote it.
         let _copies = Reservation::of(3 * bytes);
@@ -53,8 +55,9 @@ impl RuleGroup {
 
     fn size_problem(&self) -> Option<String> {
         let bytes = self.to_yaml().len();
-        (bytes > GROUP_BYTES_MAX)
-            .then(|| format!("it has {bytes} bytes without aliases, and may have {GROUP_BYTES_MAX}"))
+        (bytes > GROUP_BYTES_MAX).then(|| {
+            format!("it has {bytes} bytes with YAML aliases expanded, but the limit is {GROUP_BYTES_MAX}; split it")
+        })
     }
 
     /// Renders the templates once, for a sample without labels. Other samples may still be too costly for them.
@@ -98,7 +101,11 @@ fn problem(rule: &Rule, group: &str) -> Option<String> {
     match skald_logql::parse(&rule.expr) {
         Err(error) => return Some(format!("{about}: {error}")),
         // Loki accepts such a rule and then fails every evaluation of it.
-        Ok(Expr::Log(_)) => return Some(format!("{about}: it answers with log lines, and a rule needs numbers")),
+        Ok(Expr::Log(_)) => {
+            return Some(format!(
+                "{about}: it is a log query, but a rule needs a metric query, such as count_over_time(…)"
+            ));
+        }
         Ok(Expr::Metric(_)) => {}
     }
     if rule.kind() == RuleKind::Recording {
@@ -175,7 +182,7 @@ mod tests {
                 "record: r, expr: 'sum('".to_owned(),
                 "could not parse expression for record 'r' in group 'g': parse error",
             ),
-            (r#"alert: A, expr: '{a="b"}'"#.to_owned(), "it answers with log lines"),
+            (r#"alert: A, expr: '{a="b"}'"#.to_owned(), "it is a log query"),
             (format!("record: r, {COUNT}, annotations: {{a: b}}"), "invalid field 'annotations' in recording rule"),
             (format!("record: r, {COUNT}, for: 1m"), "invalid field 'for' in recording rule"),
             (format!("record: r, {COUNT}, keep_firing_for: 1m"), "invalid field 'keep_firing_for' in recording rule"),

@@ -35,7 +35,7 @@ pub(super) fn rows(streams: &[InputStream]) -> Result<Rows, String> {
         for entry in &stream.entries {
             let at = |i: u32| entry.at.as_nanos() + i64::from(i) * entry.every.as_nanos();
             if builder.len() + entries.len() + entry.count as usize > LINES_MAX {
-                return Err(format!("more than {LINES_MAX} lines"));
+                return Err(format!("the test's input has more than {LINES_MAX} lines; lower count"));
             }
             entries.extend((0..entry.count).map(|i| (at(i), entry)));
         }
@@ -60,7 +60,7 @@ pub(super) fn instant(query: &str, now: i64, rows: &Rows) -> Result<Vec<Sample>,
         MetricResult::Vector(samples) => {
             Ok(samples.into_iter().map(|s| Sample { labels: s.labels, value: s.value }).collect())
         }
-        MetricResult::Matrix(_) => Err("an instant query has no series over time".to_owned()),
+        MetricResult::Matrix(_) => Err("the instant query returned a matrix, expected a vector or a scalar".to_owned()),
     }
 }
 

@@ -65,7 +65,7 @@ impl UnitTest {
         rows: &Rows,
     ) -> Result<Vec<ExpectedAlert>, String> {
         if interval.is_zero() {
-            return Err(format!("group {} has the interval 0", group.name));
+            return Err(format!("group {} has the interval 0; set a positive one", group.name));
         }
         let compiled = AlertingRule::new(group, rule)?;
         let offset = group.query_offset.unwrap_or_default().as_nanos();
@@ -92,7 +92,7 @@ impl UnitTest {
                         let result = instant(&query, now - offset, rows);
                         query_results.insert(query, result);
                     }
-                    Err(_) => return Err(format!("templates ask more than {TEMPLATE_QUERIES_MAX} queries")),
+                    Err(_) => return Err(format!("the templates run more than {TEMPLATE_QUERIES_MAX} queries")),
                 }
             };
             alerts.step(found, compiled.pending_for, compiled.keep_firing_for, now)?;

@@ -207,7 +207,7 @@ impl Visitor<'_> for Key<'_> {
         // Prometheus rejects a second merge key, but files that are in use may have one among their labels.
         let may_repeat = key == MERGE_KEY && self.valid.is_none();
         if !self.earlier.insert(key.to_owned()) && !may_repeat {
-            return Err(E::custom(format!("'{key}' stands twice")));
+            return Err(E::custom(format!("the key '{key}' appears twice")));
         }
         Ok(key.to_owned())
     }

@@ -17,7 +17,7 @@ fn scalars_and_merge_keys_in_labels() {
         ("{a: &x 1, b: *x, c: &x 2, d: &y 3, e: *x, f: &x 4}", Ok("a=1 b=1 c=2 d=3 e=2 f=4")),
         ("{a: &x 1, b: 'one &x or *x too', # &x\n    c: *x}", Ok("a=1 b=one &x or *x too c=1")),
         ("{a: &x 1, b: &x 2, c: *y}", Err("unknown anchor")),
-        ("{a: 1, a: 2}", Err("'a' stands twice")),
+        ("{a: 1, a: 2}", Err("'a' appears twice")),
         ("{<<: *shared, team: db, <<: {a: b}}", Ok("a=b team=db")),
         ("{<<: , a: b}", Ok("a=b")),
         ("{<<: 5}", Err("expected a mapping to merge")),
