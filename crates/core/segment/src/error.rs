@@ -55,23 +55,23 @@ pub enum Fault {
     #[error("unknown format version {0}")]
     UnknownVersion(u64),
     /// A mandatory block from a later version.
-    #[error("unknown mandatory block {0}")]
+    #[error("unknown mandatory block {0}; it needs a newer release of Skald")]
     UnknownBlock(u64),
     /// An unsupported compression codec.
-    #[error("unknown codec {0}")]
+    #[error("unknown codec {0}; it needs a newer release of Skald")]
     UnknownCodec(u64),
     /// An unsupported column or page encoding.
-    #[error("unknown encoding {0}")]
+    #[error("unknown encoding {0}; it needs a newer release of Skald")]
     UnknownEncoding(u64),
     /// The bytes differ from those that were written.
-    #[error("checksum differs")]
+    #[error("checksum mismatch: the data is corrupt")]
     Checksum,
     /// The checksum is valid, but the content is inconsistent.
     #[error("malformed: {0}")]
     Malformed(&'static str),
     /// An operation has read bytes that were not supplied. If all of the page was fetched, it is corrupt. Otherwise its dry
     /// run may have missed a column.
-    #[error("fewer bytes than planned")]
+    #[error("decoding needs bytes that were not fetched")]
     NotFetched,
 }
 

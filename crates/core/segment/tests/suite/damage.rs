@@ -90,7 +90,7 @@ fn messages_name_section_column_and_offset() {
     let found = verify(&damaged.into());
     assert_eq!(
         found.faults[0].to_string(),
-        format!("section {}, page 0 timestamps at byte {at}: checksum differs", entry.key)
+        format!("section {}, page 0 timestamps at byte {at}: checksum mismatch: the data is corrupt", entry.key)
     );
 }
 
