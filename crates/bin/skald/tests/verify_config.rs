@@ -44,7 +44,10 @@ fn mistakes_are_named() -> Result<()> {
         (vec![format!("-config.file={both}")], "line 1: target names no role"),
         (vec![format!("-runtime_config.file={limits}")], "ingestion_rate"),
         (vec!["-runtime_config.file=/nowhere.yaml".to_owned()], "/nowhere.yaml"),
-        (vec![format!("-auth.users_file={users}")], "auth.users_file: user \"a\": password: it is no hash"),
+        (
+            vec![format!("-auth.users_file={users}")],
+            "auth.users_file: user \"a\": password: it is not an Argon2 or bcrypt hash",
+        ),
         (vec!["-auth.jwt.issuer=i".to_owned()], "auth.jwt.audience must be set"),
         (vec!["-auth.jwt.audience=a".to_owned()], "auth.jwt.issuer must be set"),
         (vec![format!("-memberlist.keys_file={limits}")], "b.yaml): line 1 is no key"),
