@@ -357,7 +357,7 @@ async fn keys_may_be_in_a_file() {
         jwt: skald_config::JwtConfig { issuer, audience, jwks_file, ..Default::default() },
         ..Default::default()
     };
-    assert!(verify_auth(&auth).unwrap_err().starts_with("auth.jwt.jwks_file: it is no JSON"));
+    assert!(verify_auth(&auth).unwrap_err().starts_with("auth.jwt.jwks_file: it is not valid JSON"));
     fs::write(&file, set).unwrap();
     assert_eq!(verify_auth(&auth).err(), None);
     let fixture = Fixture::start(|config| config.auth = auth).await.unwrap();
