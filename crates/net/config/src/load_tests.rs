@@ -293,7 +293,11 @@ fn every_problem_names_its_location() {
         (
             "",
             "storage_config: {azure: {account_name: a b, container_name: L_, endpoint_suffix: 'http://azurite:10000'}}",
-            &["account_name: 'a b' has", "container_name: 'L_' has", "endpoint_suffix: 'http://azurite:10000' is not"],
+            &[
+                "account_name: 'a b' may contain only",
+                "container_name: 'L_' may contain only",
+                "endpoint_suffix: 'http://azurite:10000' is not",
+            ],
         ),
         (
             "",

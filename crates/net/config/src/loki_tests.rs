@@ -218,7 +218,7 @@ fn replaced_keys_warn_with_their_replacement() {
         ("", "distributor: {kafka_writes_enabled: true}", "consumers of the topics get none"),
         ("", "limits_config: {max_querier_bytes_read: 1GB}", "see limits_config.max_query_bytes_read"),
         ("", "limits_config: {max_querier_bytes_read: 150GB, volume_enabled: true, unordered_writes: true}", ""),
-        ("", "server: {register_instrumentation: false}", "always enabled"),
+        ("", "server: {register_instrumentation: false}", "always there"),
         ("", "ruler: {resend_delay: 1h, poll_interval: 1m0s}", "resent every minute"),
         (
             "",
