@@ -23,7 +23,7 @@ pub(super) fn unknown(cause: &str) -> Markup {
 pub(super) async fn render(shared: Arc<Shared>) -> Markup {
     let tables = match timeout(TIMEOUT, read_refusals(&usage::gateways(shared), Vec::new())).await {
         Ok(Ok(tables)) => tables,
-        Ok(Err(error)) => return unknown(&format!("no index gateway of this version reports them. {error}")),
+        Ok(Err(error)) => return unknown(&format!("cannot fetch them from any index gateway: {error}")),
         Err(_) => return unknown("the index gateway does not answer in time."),
     };
     let rendering = blocking(move || {
