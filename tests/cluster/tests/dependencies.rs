@@ -75,6 +75,28 @@ async fn most_failed_flushes(cluster: &Cluster) -> Result<u64> {
     Ok(most)
 }
 
+/// An ingester with a full disk says so, stays ready and blames no upload. The repair shows without a push.
+#[tokio::test(flavor = "multi_thread")]
+async fn one_disk_full() -> Result<()> {
+    let topology = Topology { volume_bytes: Some(VOLUME_BYTES), ..Topology::quick() };
+    let mut cluster = cluster_of(topology.with("ingester.wal.disk_full_threshold", "0.9")).await;
+    let (http, load) = (cluster.http()?, Load::start(cluster.client("t")?));
+    let url = format!("{}/metrics", cluster.process("ingester-1")?.http_url());
+    let is_up = async |value: u8| {
+        let metrics = http.get(&url).send().await?.text().await?;
+        Ok(metrics.contains(&format!("skald_dependency_up{{dependency=\"wal_disk\"}} {value}")))
+    };
+    load.wait_for(200, TIMEOUT).await?;
+    cluster.process("ingester-1")?.fill_disk()?;
+    until("the disk fails", async || is_up(0).await).await?;
+    load.wait_for(200, TIMEOUT).await?;
+    cluster.process("ingester-1")?.wait_ready(TIMEOUT).await?;
+    load.finish().await?;
+    ensure!(most_failed_flushes(&cluster).await? == 0, "errors of the disk count as failed uploads");
+    cluster.process("ingester-1")?.free_disk()?;
+    until("the disk works", async || is_up(1).await).await
+}
+
 /// Pushes fail while all ingester disks are full and the object store is down, so that flushes cannot free space. No
 /// acknowledged line is lost, even after kill -9, and the cluster recovers once the object store returns.
 #[tokio::test(flavor = "multi_thread")]

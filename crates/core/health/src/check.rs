@@ -30,7 +30,7 @@ pub(crate) struct Check {
 
 impl Check {
     pub(crate) fn unproven() -> Self {
-        let cause = "it has not answered yet".to_owned();
+        let cause = "it has not answered since this process started".to_owned();
         Self {
             status: Status::Failing,
             is_unproven: true,

@@ -69,6 +69,24 @@ impl Dependency {
         }
     }
 
+    /// What its failure means for the process, for the log.
+    pub const fn effect(self) -> &'static str {
+        match self {
+            Self::Kafka => "this process cannot consume from Kafka, so lines may arrive late",
+            Self::WalDisk => "this ingester has no room for its WAL, and refuses pushes",
+            Self::Clock => "the clocks of this process and others disagree, so lines and alerts may get wrong times",
+            Self::Receivers => "this ruler cannot reach Alertmanager or the webhook, and tries through other rulers",
+            Self::BucketWrites => "this process cannot write to the object store, so flushes and compaction wait",
+            Self::BucketReads => "this process cannot read the object store, so its queries and compaction fail",
+            Self::Relay => "this ruler can deliver alerts neither itself nor through another ruler",
+            Self::Frontends => "this ruler reaches no query frontend, so it cannot evaluate rules",
+            Self::IndexGateways => "this process reaches no index gateway, so its queries fail",
+            Self::Schedulers => "this process reaches no query scheduler, so its queries fail",
+            Self::Ingesters => "this process reaches too few ingesters, so its pushes or queries fail",
+            Self::Gossip => "this process gets too few heartbeats through gossip (memberlist), so it is not ready",
+        }
+    }
+
     /// The words with which `/ready` begins.
     pub(crate) const fn headline(self) -> &'static str {
         match self {
@@ -150,6 +168,10 @@ impl Dependencies {
 
     pub(crate) const fn contains(self, dependency: Dependency) -> bool {
         self.0 & (1 << dependency as u16) != 0
+    }
+
+    pub(crate) fn without(self, dependencies: impl IntoIterator<Item = Dependency>) -> Self {
+        Self(self.0 & !Self::of(dependencies).0)
     }
 
     pub(crate) const fn is_empty(self) -> bool {

@@ -5,12 +5,14 @@
 //! - `check`: the results of the probes of one dependency, with hysteresis.
 //! - [`Report`]: what a process tells its peers.
 //! - [`ProcessHealth`]: the state machine. It gives work up only to a peer that is better off, or when it is cut off.
+//! - [`Clocks`]: whether the clock agrees with those of the peers.
 //! - [`Replicas`]: whether enough ingesters are heard, and whether enough answer.
 //! - [`Timing`]: all delays, as parts of the heartbeat timeout.
 //!
 //! Times are arguments, counted from any fixed moment. `skald-monitor` adds the clock, the probes and gossip.
 
 mod check;
+mod clocks;
 mod dependency;
 mod process;
 mod replicas;
@@ -20,6 +22,7 @@ mod status;
 mod tests;
 mod timing;
 
+pub use clocks::{ClockFault, ClockSpread, Clocks};
 pub use dependency::{Dependency, Work};
 pub use process::ProcessHealth;
 pub use replicas::Replicas;

@@ -11,6 +11,7 @@ use skald_ring::Health;
 
 use crate::{
     check::Check,
+    clocks::ClockFault,
     dependency::{Dependencies, Dependency, Work},
     report::Report,
     status::Status,
@@ -38,6 +39,8 @@ pub struct ProcessHealth {
     requests: Standing,
     /// Time at which the quorum was lost or regained, while peers may not have noticed the same yet.
     gossip_changed_at: Option<Duration>,
+    /// Whether the last fault of the clock was a disagreement with a clear majority.
+    is_outvoted: bool,
 }
 
 /// The standing of a process among the peers that could do some of its work.
@@ -86,14 +89,17 @@ impl ProcessHealth {
             works: BTreeMap::new(),
             requests: Standing::default(),
             gossip_changed_at: None,
+            is_outvoted: false,
         }
     }
 
     /// Adds a kind of work with the dependencies that it needs.
     pub fn add_work(&mut self, work: Work, needs: &[Dependency]) {
         self.works.entry(work).or_default().needs = Dependencies::of(needs.iter().copied());
-        let for_requests = needs.iter().copied().filter(|need| !NOT_FOR_REQUESTS.contains(need));
-        self.requests.needs = self.requests.needs | Dependencies::of(for_requests);
+        let all = self.works.values().fold(Dependencies::default(), |all, standing| all | standing.needs);
+        // Of all requests, only pushes are judged by the clock. An ingester stays ready anyway, because queries need it.
+        let needs_clock = self.works.contains_key(&Work::Pushes) && !self.works.contains_key(&Work::Flushes);
+        self.requests.needs = all.without(NOT_FOR_REQUESTS).without((!needs_clock).then_some(Dependency::Clock));
         for &need in needs {
             self.checks.entry(need).or_default();
         }
@@ -117,14 +123,26 @@ impl ProcessHealth {
         if result.is_err() {
             self.record_trouble(dependency, now);
         }
-        // Silence has lasted already when it is noticed.
-        let failure = if dependency == Dependency::Gossip { Duration::ZERO } else { self.timing.failure };
+        let failure = match dependency {
+            // Silence has lasted already when it is noticed.
+            Dependency::Gossip => Duration::ZERO,
+            Dependency::Kafka => self.timing.rebalance,
+            _ => self.timing.failure,
+        };
         let check = self.checks.entry(dependency).or_default();
         let was_failing = check.is_failing();
         check.record(result, &Timing { failure, ..self.timing }, now);
         if dependency == Dependency::Gossip && check.is_failing() != was_failing {
             self.gossip_changed_at = Some(now);
         }
+    }
+
+    /// Records the result of [`crate::Clocks::compare`].
+    pub fn record_clock(&mut self, result: Result<(), ClockFault>, now: Duration) {
+        if let Err(fault) = result {
+            self.is_outvoted = fault.is_outvoted;
+        }
+        self.record(Dependency::Clock, result.map_err(ClockFault::cause), now);
     }
 
     /// The pause before the next probe of `dependency`. `None` while it works, and only a suspicion calls for one.
@@ -150,7 +168,8 @@ impl ProcessHealth {
             }
             check.has_last_failed && !(blames_bucket && BEFORE_BUCKET.contains(dependency))
         });
-        let own = Report { suspected: Dependencies::of(suspected.map(|(it, _)| *it)), ..self.report(true) };
+        let suspected = Dependencies::of(suspected.map(|(it, _)| *it));
+        let own = Report { failing: self.reasons_to_yield(), suspected, ..self.report(true) };
         for (work, standing) in &mut self.works {
             standing.compare(own, peers.iter().filter(|peer| peer.works & work.bit() != 0), &self.timing, now);
         }
@@ -177,7 +196,7 @@ impl ProcessHealth {
     /// The health to announce for `work`. Rings and schedulers move work only from sick members to well ones.
     pub fn health(&self, work: Work) -> Health {
         let Some(standing) = self.works.get(&work) else { return Health::Unknown };
-        let failing = self.those(Check::is_failing) & standing.needs;
+        let failing = self.reasons_to_yield() & standing.needs;
         let unproven = self.those(|check| check.is_unproven) & standing.needs;
         let must_give_up = standing.has_yielded || !unproven.is_empty();
         // If ingesters have crashed, groups would visit the last ruler to lose the quorum, and the first to regain it.
@@ -212,7 +231,7 @@ impl ProcessHealth {
     /// # Errors
     /// A line for each dependency that fails, the worst first.
     pub fn ready(&self) -> Result<(), String> {
-        let failing = self.those(Check::is_failing) & self.requests.needs;
+        let failing = self.reasons_to_yield() & self.requests.needs;
         // A process that is cut off cannot see who is better off.
         let gives_up = self.requests.has_yielded || failing.contains(Dependency::Gossip);
         if failing.is_empty() || !gives_up {
@@ -232,6 +251,11 @@ impl ProcessHealth {
     /// The cause, if `dependency` is failing.
     pub fn failure(&self, dependency: Dependency) -> Option<&str> {
         self.checks.get(&dependency).filter(|check| check.is_failing()).map(|check| check.cause.as_str())
+    }
+
+    /// The failing dependencies, except a clock that may be the right one.
+    fn reasons_to_yield(&self) -> Dependencies {
+        self.those(Check::is_failing).without((!self.is_outvoted).then_some(Dependency::Clock))
     }
 
     fn those(&self, is_included: impl Fn(&Check) -> bool) -> Dependencies {

@@ -10,8 +10,12 @@ use skald_ring::{
 };
 
 use crate::{
-    Dependency::{self, BucketReads, BucketWrites, Frontends, Gossip, Ingesters, Receivers, Relay},
+    ClockFault,
+    Dependency::{
+        self, BucketReads, BucketWrites, Clock, Frontends, Gossip, Ingesters, Kafka, Receivers, Relay, WalDisk,
+    },
     ProcessHealth, Replicas, Report, Timing, Work,
+    dependency::Dependencies,
 };
 
 fn timing() -> Timing {
@@ -175,6 +179,51 @@ fn failed_calls_move_no_work_while_most_gateways_suspect_the_bucket() {
         }
         assert_eq!(frontend.ready().is_ok(), is_ready, "{suspecting} of 3 gateways");
     }
+}
+
+#[test]
+fn only_distributors_and_rulers_yield_for_a_clock_and_only_to_a_clear_majority() {
+    use Work::{Flushes, Pushes, Rules, Tasks};
+    // The work, whether a clear majority disagrees, whether the process stays ready, and the health for its last work.
+    for case @ (works, is_outvoted, is_ready, health) in [
+        (&[Pushes][..], true, false, Sick),
+        (&[Pushes], false, true, Well),
+        (&[Tasks, Rules], true, true, Sick),
+        (&[Rules], false, true, Well),
+        (&[Pushes, Flushes], true, true, Well),
+        (&[Flushes, Pushes, Rules], true, true, Sick),
+        (&[Tasks], true, true, Well),
+    ] {
+        let mut process = ProcessHealth::new(timing());
+        for &work in works {
+            process.add_work(work, if matches!(work, Pushes | Rules) { &[Clock] } else { &[BucketReads] });
+        }
+        // This is also how a peer of 1.4 looks, whatever its clock.
+        let peer = process.report(true);
+        for now in (0..70).map(Duration::from_secs) {
+            process.record_clock(Err(ClockFault { others: 2, offset_ms: 720_000, is_outvoted }), now);
+            process.record(WalDisk, Err("full".to_owned()), now);
+            process.record(Kafka, Err("down".to_owned()), now);
+            process.compare(&[peer], now);
+        }
+        assert_eq!((process.ready().is_ok(), process.health(works[works.len() - 1])), (is_ready, health), "{case:?}");
+        assert_eq!(process.report(true).failing, Dependencies::of([Clock, WalDisk, Kafka]), "{case:?}");
+    }
+}
+
+#[test]
+fn a_rebalance_is_no_failure_of_kafka() {
+    let mut process = ProcessHealth::new(timing());
+    for second in 0..70 {
+        process.record(Kafka, Err("not a member".to_owned()), Duration::from_secs(second));
+        assert_eq!(process.failure(Kafka).is_some(), second >= 60);
+    }
+}
+
+#[test]
+fn the_dependencies_that_1_4_ignores_rank_lowest() {
+    assert!(Dependency::ALL.is_sorted());
+    assert!(Dependencies::of([Kafka, WalDisk, Clock]) < Dependencies::of([Receivers]));
 }
 
 fn faults() -> impl Strategy<Value = [Vec<Dependency>; 3]> {

@@ -18,6 +18,8 @@ pub struct Timing {
     pub probe_timeout: Duration,
     /// Time for which all probes must fail: 7.5 s.
     pub failure: Duration,
+    /// The same for Kafka, where a rebalance of the group passes for a failure: 1 min.
+    pub rebalance: Duration,
     /// Time for which all probes must pass again: 10 s. It doubles with each relapse.
     pub recovery: Duration,
     /// Limit of that doubling: 2 min.
@@ -43,6 +45,7 @@ impl Timing {
             idle_period: timeout / 4,
             probe_timeout: (timeout / 20).max(PROBE_TIMEOUT_MIN),
             failure: timeout / 8,
+            rebalance: timeout,
             recovery: timeout / 6,
             recovery_max: timeout * 2,
             relapse: timeout * 5,

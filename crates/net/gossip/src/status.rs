@@ -42,6 +42,8 @@ pub struct RingMemberStatus {
     pub zone: String,
     /// Its last heartbeat by its own clock, RFC 3339.
     pub timestamp: String,
+    /// The same by the clock of [`RingStatus::now`], so that the difference is its age, RFC 3339.
+    pub seen_timestamp: String,
     /// Time of its registration, RFC 3339; empty if it has never been active.
     pub registered_timestamp: String,
     /// Whether it accepts no new writes.
@@ -67,18 +69,20 @@ pub struct RingMemberStatus {
 impl RingStatus {
     /// The current status of a ring.
     pub fn new(gossip: &Gossip, ring: &str, config: &RingConfig) -> Self {
-        let view = gossip.view(ring, config);
-        Self { ring: ring.to_owned(), shards: shards(&view), now: rfc3339(gossip.now_ms()) }
+        let (rings, now_ms) = (gossip.snapshot(), gossip.now_ms());
+        let view = RingView::new(&rings, ring, now_ms, config);
+        let seen_ms = |member: &Member| rings.get(ring, &member.instance.id).map_or(0, |record| record.seen_ms);
+        Self { ring: ring.to_owned(), shards: shards(&view, seen_ms), now: rfc3339(now_ms) }
     }
 }
 
-fn shards(view: &RingView) -> Vec<RingMemberStatus> {
+fn shards(view: &RingView, seen_ms: impl Fn(&Member) -> u64) -> Vec<RingMemberStatus> {
     let samples = OWNERSHIP_SAMPLES_PER_MEMBER.saturating_mul(view.members().len() as u32);
     let shares = view.ownership(samples.min(OWNERSHIP_SAMPLES_MAX));
-    view.members().iter().zip(shares).map(|(member, share)| shard(member, share)).collect()
+    view.members().iter().zip(shares).map(|(member, share)| shard(member, share, seen_ms(member))).collect()
 }
 
-fn shard(member: &Member, share: f64) -> RingMemberStatus {
+fn shard(member: &Member, share: f64, seen_ms: u64) -> RingMemberStatus {
     let instance = &member.instance;
     RingMemberStatus {
         id: instance.id.clone(),
@@ -88,6 +92,7 @@ fn shard(member: &Member, share: f64) -> RingMemberStatus {
         http_address: instance.http_addr.clone(),
         zone: instance.zone.clone(),
         timestamp: rfc3339(instance.heartbeat_ms),
+        seen_timestamp: rfc3339(seen_ms),
         registered_timestamp: if instance.registered_ms == 0 { String::new() } else { rfc3339(instance.registered_ms) },
         read_only: instance.read_only_since_ms.is_some(),
         read_only_updated_timestamp: instance.read_only_since_ms.map(rfc3339).unwrap_or_default(),

@@ -42,6 +42,9 @@ const PROBE_TIME_MAX: Duration = Duration::from_secs(5);
 /// A process without peers stays ready during an outage shorter than this.
 const OUTAGE_GRACE: Duration = Duration::from_secs(10);
 
+/// How S3 and Azure refuse a request for the time in its signature.
+const SKEW_TEXTS: [&str; 2] = ["RequestTimeTooSkewed", "Request date header too old"];
+
 /// Operations that a process performs on the bucket.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Operations {
@@ -75,6 +78,10 @@ impl From<BlobError> for Fault {
     fn from(error: BlobError) -> Self {
         use BlobError::{Ambiguous, Denied, Full, Other, Throttled, Unavailable};
         let text = match error {
+            Denied { reason, .. } if SKEW_TEXTS.iter().any(|text| reason.contains(text)) => format!(
+                "it refuses requests because its clock and that of this process differ: {reason}; check the time \
+                 synchronisation (NTP) of both machines"
+            ),
             Denied { reason, .. } => format!(
                 "it denies access: {reason}; check the credentials and their rights to list the bucket and to read, write \
                  and delete objects"
@@ -269,7 +276,7 @@ impl BucketCheck {
             && !self.verified
             && let Err(error) = probe_delete(store).await
         {
-            tracing::warn!(%error, "nothing can be deleted from the object store: it keeps what is merged or has expired");
+            tracing::warn!(%error, "the object store has failed a test delete; without deletes, compaction and retention free no space, so check the right to delete objects");
         }
         Ok(())
     }
@@ -278,7 +285,10 @@ impl BucketCheck {
         let mut state = self.state.lock();
         let is_logged = state.as_ref().is_some_and(|outage| outage.text == text);
         if !is_logged {
-            tracing::warn!(cause = text, "the object store cannot be used");
+            tracing::warn!(
+                cause = text,
+                "the object store cannot be used; this process keeps trying, and its flushes, queries and compaction wait or fail meanwhile"
+            );
         }
         let since = state.as_ref().map_or_else(Instant::now, |outage| outage.since);
         *state = Some(Outage { since, text, at_startup: !self.verified });

@@ -4,7 +4,8 @@
 //! overload, limits and bad queries make no process unhealthy. Probes go on until the dependency has recovered.
 //!
 //! - [`Monitor`]: the health of this process, which its roles share.
-//! - [`Membership`]: the reports to and from peers, the probes of gossip and of the ingesters, and the count of zones.
+//! - [`Membership`]: the reports to and from peers, the probes of gossip and of the ingesters, the comparison of
+//!   clocks, and the count of zones.
 //! - [`BucketCheck`]: the probes of the bucket, and a store whose requests raise suspicions.
 //! - [`watched_ingesters`]: clients whose calls raise suspicions.
 //!
@@ -22,6 +23,7 @@
 //! 5. `crates/service/ruler/src/notify/queue.rs`: `reroute()` sends alerts through another ruler.
 
 mod bucket;
+mod clocks;
 mod membership;
 mod monitor;
 #[cfg(test)]
@@ -31,6 +33,6 @@ mod watched;
 pub use bucket::{BucketCheck, Operations};
 pub use membership::Membership;
 pub use monitor::Monitor;
-pub use skald_health::{Dependency, Timing, Work};
+pub use skald_health::{ClockSpread, Dependency, Timing, Work};
 pub use skald_outliers::probe::PROBE_BYTES;
 pub use watched::watched_ingesters;

@@ -46,7 +46,13 @@ pub struct Membership {
 impl Membership {
     /// Runs until it is dropped. Call it once all work has been added to the monitor.
     pub async fn run(self) {
-        tokio::join!(self.exchange_reports(), self.watch_ingesters(), self.watch_gossip(), self.watch_zones());
+        tokio::join!(
+            self.exchange_reports(),
+            self.watch_ingesters(),
+            self.watch_gossip(),
+            self.watch_zones(),
+            self.watch_clocks()
+        );
     }
 
     /// Withdraws the report of a process that stops.

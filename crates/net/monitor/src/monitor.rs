@@ -20,8 +20,8 @@ use prometheus_client::{
         gauge::{ConstGauge, Gauge},
     },
 };
-use skald_health::{Dependency, ProcessHealth, Report, Timing, Work};
-use skald_ring::HealthCheck;
+use skald_health::{ClockSpread, Clocks, Dependency, ProcessHealth, Report, Timing, Work};
+use skald_ring::{HealthCheck, Incarnation, Rings};
 use tokio::{
     sync::Notify,
     time::{Instant, sleep, timeout},
@@ -36,6 +36,7 @@ struct Shared {
     timing: Timing,
     started: Instant,
     state: Mutex<ProcessHealth>,
+    clocks: Mutex<Clocks>,
     suspicions: [Notify; Dependency::ALL.len()],
     /// The number of zones that the replication factor needs beyond those with ingesters.
     missing_zones: AtomicUsize,
@@ -46,8 +47,8 @@ impl Monitor {
     pub fn new(heartbeat_timeout: Duration) -> Self {
         let timing = Timing::new(heartbeat_timeout);
         let state = Mutex::new(ProcessHealth::new(timing));
-        let (suspicions, missing_zones) = Default::default();
-        Self(Arc::new(Shared { timing, started: Instant::now(), state, suspicions, missing_zones }))
+        let (clocks, suspicions, missing_zones) = Default::default();
+        Self(Arc::new(Shared { timing, started: Instant::now(), state, clocks, suspicions, missing_zones }))
     }
 
     /// The delays.
@@ -119,7 +120,10 @@ impl Monitor {
             return self.record(dependency, result);
         }
         if !self.is_failing(dependency) {
-            self.record(dependency, Err("a probe gets no answer".to_owned()));
+            self.record(
+                dependency,
+                Err(format!("a health check has had no answer for {:.1?}", self.0.timing.probe_timeout)),
+            );
         }
         self.record(dependency, probe.await);
     }
@@ -130,19 +134,37 @@ impl Monitor {
             if self.0.suspicions[dependency as usize].notified().now_or_never().is_some() {
                 probe_all();
             }
-            self.record(dependency, if have_all_failed() { Err("none passes a probe".to_owned()) } else { Ok(()) });
+            let cause = "none of them passes a health check; check that they run, and the network to them";
+            self.record(dependency, if have_all_failed() { Err(cause.to_owned()) } else { Ok(()) });
             sleep(self.0.timing.tick).await;
         }
     }
 
     /// Records the result of a probe.
     pub fn record(&self, dependency: Dependency, result: Result<(), String>) {
+        self.change(dependency, |state, now| state.record(dependency, result, now));
+    }
+
+    /// Judges the clock of the process `own`, which reads `now_ms`, by the reports in `rings`.
+    pub fn compare_clocks(&self, rings: &Rings, own: Incarnation, now_ms: u64) {
+        let result = self.0.clocks.lock().compare(rings, own, now_ms, &self.0.timing, self.0.started.elapsed());
+        self.change(Dependency::Clock, |state, now| state.record_clock(result, now));
+    }
+
+    /// See [`Clocks::spread`].
+    pub fn clock_spread(&self, now_ms: i64) -> ClockSpread {
+        self.0.clocks.lock().spread(now_ms, self.0.started.elapsed())
+    }
+
+    /// Applies a result, and logs if `dependency` begins or ceases to fail.
+    fn change(&self, dependency: Dependency, record: impl FnOnce(&mut ProcessHealth, Duration)) {
         let mut state = self.0.state.lock();
         let was_failing = state.failure(dependency).is_some();
-        state.record(dependency, result, self.0.started.elapsed());
+        record(&mut state, self.0.started.elapsed());
         match state.failure(dependency) {
             Some(cause) if !was_failing => {
-                tracing::warn!(dependency = dependency.name(), cause, "a dependency keeps failing")
+                let (dependency, effect) = (dependency.name(), dependency.effect());
+                tracing::warn!(dependency, cause, "a dependency keeps failing: {effect}; see /status");
             }
             // The first proof, at startup, is no news.
             None if was_failing && self.0.started.elapsed() > self.0.timing.failure => {
@@ -163,7 +185,7 @@ impl Monitor {
         (missing > 0).then(|| {
             format!(
                 "The ingesters are in too few zones: common.replication_factor needs {missing} more. Lines get fewer \
-                 replicas, and pushes can fail whenever an ingester restarts."
+                 replicas, and pushes can fail whenever an ingester restarts. Start ingesters in more zones."
             )
         })
     }
@@ -201,7 +223,7 @@ impl Collector for Monitor {
         for (dependency, failure) in self.dependencies() {
             up.get_or_create(&[("dependency", dependency.name())]).set(i64::from(failure.is_none()));
         }
-        let help = "0 while the calls of this process to a dependency keep failing, otherwise 1";
+        let help = "0 while a dependency of this process keeps failing, otherwise 1";
         up.encode(encoder.encode_descriptor("skald_dependency_up", help, None, up.metric_type())?)?;
         let zones = ConstGauge::new(self.0.missing_zones.load(Relaxed) as i64);
         let help = "Zones that the replication factor needs beyond those with ingesters";

@@ -29,7 +29,7 @@ mod tenants;
 #[cfg(test)]
 mod tests;
 
-pub use pipeline::TimeWitness;
+pub use pipeline::{ClockReadings, TimeWitness};
 pub use push::Sender;
 pub use quota::Shares;
 pub use rules::{Trial, TrialOutcome, TrialRow};

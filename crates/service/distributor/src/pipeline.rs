@@ -12,7 +12,10 @@ mod ingest;
 mod prepare;
 mod tenant_rules;
 
-use std::sync::Arc;
+use std::{
+    ops::RangeInclusive,
+    sync::{Arc, OnceLock},
+};
 
 use bytes::Bytes;
 use skald_config::LimitsHandle;
@@ -36,12 +39,16 @@ use crate::{
     report::Reporter,
 };
 
+/// Returns the earliest and the latest time that the clocks of the cluster read while this process's reads the given one.
+pub type ClockReadings = Box<dyn Fn(Timestamp) -> RangeInclusive<Timestamp> + Send + Sync>;
+
 /// Runs pushes from their bodies to the ingesters.
 pub(crate) struct Pipeline {
     pub(crate) limits: LimitsHandle,
     pub(crate) memory: Memory,
     pub(crate) clock: Clock,
     pub(crate) age_clock: AgeClock,
+    pub(crate) clock_readings: OnceLock<ClockReadings>,
     /// Limit on the bytes that one push reserves before it knows that it needs them.
     pub(crate) advance_max: usize,
     pub(crate) reporter: Reporter,
@@ -62,7 +69,13 @@ impl Pipeline {
     ) -> Self {
         let advance_max = (memory.part_max(Part::Pushes) / 8) as usize;
         let age_clock = AgeClock::new(Timestamp(clock.now_ns()));
-        Self { limits, memory, clock, age_clock, advance_max, reporter, workers, preparer, delivery }
+        let clock_readings = OnceLock::new();
+        Self { limits, memory, clock, age_clock, clock_readings, advance_max, reporter, workers, preparer, delivery }
+    }
+
+    /// The times that it may be when the clock reads `now`. A timestamp is accepted if any of them allows it.
+    pub(crate) fn possible_times(&self, now: Timestamp) -> RangeInclusive<Timestamp> {
+        self.clock_readings.get().map_or(now..=now, |readings| readings(now))
     }
 
     /// Runs one push. `decode` parses the body, calls [`Preparer::prepare`], and returns the rows and the response that
@@ -81,7 +94,8 @@ impl Pipeline {
         let decoding = blocking(move || {
             let _core = this.workers.begin_push();
             let now = Timestamp(this.clock.now_ns());
-            let mut push = Push::new(sender, limits, now, this.age_clock.trusted(now), body, memory);
+            let (trusted, possible) = (this.age_clock.trusted(now), this.possible_times(now));
+            let mut push = Push::new(sender, limits, now, trusted, &possible, body, memory);
             let decoded = decode(&this.preparer, &mut push).map_err(|error| push.error_without_secrets(error));
             (push, decoded)
         });

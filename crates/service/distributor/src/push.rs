@@ -9,7 +9,7 @@ mod rejection;
 mod sender;
 mod tally;
 
-use std::sync::Arc;
+use std::{ops::RangeInclusive, sync::Arc};
 
 use bytes::Bytes;
 use skald_http_formats::push::{AcceptedTimes, Allowance, PushBodyError};
@@ -48,10 +48,12 @@ impl Push {
         limits: Arc<Limits>,
         now: Timestamp,
         trusted: Timestamp,
+        possible: &RangeInclusive<Timestamp>,
         body: Bytes,
         memory: Arc<Allowance>,
     ) -> Self {
-        let accepted = AcceptedTimes::new(&limits, now, trusted);
+        let mut accepted = AcceptedTimes::new(&limits, now, trusted.min(*possible.start()));
+        accepted.newest = possible.end().later_by(limits.creation_grace_period.0);
         let tally = Tally::new(body.len() as u64);
         Self { sender, limits, now, trusted, accepted, is_replayable: false, body, memory, tally }
     }

@@ -15,7 +15,7 @@ use skald_wire::api::{ClientFactory, IngesterApi};
 use crate::{
     delivery::{AtStreamLimit, Delivery, Replicator},
     http::{self, Documents, INFLIGHT_PUSHES_MAX, Receiver},
-    pipeline::{Expiry, Pipeline, Preparer, TenantRules, TimeWitness, ingest},
+    pipeline::{ClockReadings, Expiry, Pipeline, Preparer, TenantRules, TimeWitness, ingest},
     push::Sender,
     quota::{CatchUp, Quota, Shares},
     report::{Metrics, Reporter},
@@ -111,6 +111,11 @@ impl Distributor {
     /// Accepts the lines that are not too old by the time of `witness`, if that is far behind the wall clock.
     pub fn add_time_witness(&self, witness: TimeWitness) {
         self.pipeline.age_clock.add_witness(witness);
+    }
+
+    /// Accepts the timestamps that any clock of the cluster allows. Only the first call has an effect.
+    pub fn set_clock_readings(&self, readings: ClockReadings) {
+        self.pipeline.clock_readings.get_or_init(|| readings);
     }
 
     /// The meter of received bytes.

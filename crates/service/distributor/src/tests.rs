@@ -1,6 +1,7 @@
 //! Tests of whole pushes, from the router to three ingesters, and of the responses.
 
 mod catch_up;
+mod clocks;
 mod demotion;
 mod documents;
 mod elasticsearch;

@@ -127,7 +127,10 @@ impl Flusher {
                 }
                 Err(error) => {
                     if let Some(frozen) = frozen {
-                        self.metrics.flush_failures.inc();
+                        // The alert on this count points to the bucket.
+                        if !matches!(error, StepError::Wal(_) | StepError::Check(CheckError::Wal(_))) {
+                            self.metrics.flush_failures.inc();
+                        }
                         // The bucket may be down for a long time, so free the memory and serve reads from the file.
                         frozen.spill();
                     }

@@ -68,6 +68,8 @@ pub(crate) struct Shared {
     pub(crate) accepts_pushes: RwLock<bool>,
     wal: Arc<WalHandle>,
     pub(crate) disk_full: AtomicBool,
+    /// Whether a write to the WAL has lately found no space. A quota, or a lack of inodes, shows only in this way.
+    pub(crate) wal_lacks_space: AtomicBool,
     /// Whether a burst could fill the disk between two ticks. Each push then notifies `disk_check`.
     pub(crate) disk_tight: AtomicBool,
     pub(crate) disk_check: Notify,
@@ -116,6 +118,7 @@ impl Shared {
             accepts_pushes: RwLock::new(true),
             wal,
             disk_full: AtomicBool::new(false),
+            wal_lacks_space: AtomicBool::new(false),
             disk_tight: AtomicBool::new(false),
             disk_check: Notify::new(),
             ring_view: Mutex::new(Arc::new(RingView::new(&Rings::new(), INGESTER_RING, 0, &ring))),

@@ -144,6 +144,7 @@ impl Ruler {
             renewal: parts.renewal,
             timing,
             clock: parts.clock,
+            monitor: parts.monitor.clone(),
             renderer: Renderer::new(workers.clone(), Arc::clone(&config)),
             groups,
             results: Quota::of_results(parts.memory.limit()),

@@ -5,7 +5,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use parking_lot::Mutex;
 use skald_config::{LimitsHandle, RulerConfig};
 use skald_memory::Memory;
-use skald_rules::Timing;
+use skald_model::Timestamp;
+use skald_monitor::Monitor;
+use skald_rules::{Notification, Timing};
 use skald_runtime::Clock;
 use skald_server::Workers;
 use tokio::sync::Notify;
@@ -16,7 +18,7 @@ use crate::{
     group::Group,
     links::Links,
     metrics::Metrics,
-    notify::Notifier,
+    notify::{Notifier, WireAlert},
     quota::Quota,
     remote::RemoteWriter,
     render::Renderer,
@@ -34,6 +36,7 @@ pub(crate) struct Shared {
     pub(crate) timing: Timing,
     pub(crate) limits: LimitsHandle,
     pub(crate) clock: Clock,
+    pub(crate) monitor: Monitor,
     pub(crate) memory: Memory,
     /// For all work whose cost depends on a user's rules.
     pub(crate) workers: Workers,
@@ -60,6 +63,15 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
+    /// Returns the alert to send. If it fires, it lasts by the fastest clock of the cluster, which Alertmanager may share.
+    pub(crate) fn wire_alert(&self, mut notification: Notification, link: String) -> WireAlert {
+        if notification.ends_at > self.clock.now_ns() {
+            let ahead = self.monitor.clock_spread(self.clock.now_ms()).ahead;
+            notification.ends_at = Timestamp(notification.ends_at).later_by(ahead).as_nanos();
+        }
+        WireAlert::new(notification, &self.config.external_labels, link)
+    }
+
     /// Ends the history of deleted groups.
     pub(crate) async fn forget(&self, keys: &[GroupKey]) {
         for key in keys {

@@ -326,6 +326,27 @@ rules:
 }
 
 #[tokio::test]
+async fn a_firing_alert_lasts_by_the_fastest_clock_and_its_resolution_does_not_wait() {
+    let world = Arc::new(World { value: Mutex::new(Some(7.0)), ..World::default() });
+    let (url, folder) = (world.serve().await, tempfile::tempdir().unwrap());
+    let member = Member::new(&Gossip::in_process(Clock::system()), "r");
+    let (mut rings, now_ms) = (skald_ring::Rings::new(), Clock::system().now_ms() as u64);
+    let report = Instance { state: InstanceState::Active, ..Instance::new(skald_ring::HEALTH_RING, "peer", "") };
+    rings.update(skald_ring::HEALTH_RING, report, now_ms + 3_600_000).unwrap();
+    member.monitor.compare_clocks(&rings, skald_ring::Incarnation { started_ms: 1, random: 1 }, now_ms);
+    let ruler = member.start(&url, config(&url), &folder, Arc::new(MemoryStore::new()), Limits::default()).await;
+    let rules = r#"{name: g, interval: 1s, rules: [{alert: Errors, expr: 'count_over_time({a="b"}[1m]) > 1'}]}"#;
+    assert_eq!(call(&ruler, Method::POST, "/loki/api/v1/rules/n", rules).await.0, 202);
+
+    let end_ms = |alert: &Value| alert["endsAt"].as_str().unwrap().parse::<jiff::Timestamp>().unwrap().as_millisecond();
+    let firing = wait_for("alert", || world.alerts.lock().first().cloned()).await;
+    assert!(end_ms(&firing) as u64 > now_ms + 3_600_000, "{firing}");
+    *world.value.lock() = None;
+    wait_for("end", || world.alerts.lock().iter().position(|it| end_ms(it) <= Clock::system().now_ms())).await;
+    ruler.shutdown().await;
+}
+
+#[tokio::test]
 async fn several_tenants_are_an_error_of_the_client() {
     let folder = tempfile::tempdir().unwrap();
     let (_socket, address) = closed_port();

@@ -11,7 +11,7 @@ use skald_rules::{GroupState, Notification};
 use skald_server::query_text;
 use tokio::{sync::Notify, time::sleep};
 
-use crate::{evaluate::Evaluated, group::Group, notify::WireAlert, shared::Shared};
+use crate::{evaluate::Evaluated, group::Group, shared::Shared};
 use batch::Batch;
 
 /// All groups poll at multiples of this time, so that idle ones wake the process together.
@@ -95,7 +95,7 @@ fn notify(group: &Group, shared: &Shared, notifications: Vec<(usize, Notificatio
     for (rule, mut notification) in notifications {
         let rule = &group.definition.rules[rule];
         let link = shared.links.of_alert(&group.key.tenant, rule, &mut notification, shared.clock.now_ms());
-        alerts.push(WireAlert::new(notification, &shared.config.external_labels, link));
+        alerts.push(shared.wire_alert(notification, link));
     }
     if !alerts.is_empty() {
         shared.notifier.send(&group.key.tenant, alerts);

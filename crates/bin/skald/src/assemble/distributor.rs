@@ -32,7 +32,7 @@ pub(super) async fn get_or_start(process: &mut Process) -> Result<Arc<Distributo
     }
     let shared = Arc::clone(&process.shared);
     shared.await_quorum(&process.lifecycle);
-    shared.add_work(Work::Pushes, &[Dependency::Gossip, Dependency::Ingesters]);
+    shared.add_work(Work::Pushes, &[Dependency::Gossip, Dependency::Ingesters, Dependency::Clock]);
     shared.join(DISTRIBUTOR_RING, &process.lifecycle).await?;
     let (rings, members) = (Arc::clone(&shared), Arc::clone(&shared));
     let own = Arc::clone(&shared);
@@ -65,6 +65,11 @@ pub(super) async fn get_or_start(process: &mut Process) -> Result<Arc<Distributo
     distributor.add_time_witness(Arc::new(move || last_heartbeat(&gossip.snapshot())));
     let witnessed = process.trusted_time.clone();
     distributor.add_time_witness(Arc::new(move || witnessed.get()?()));
+    let monitor = shared.monitor.clone();
+    distributor.set_clock_readings(Box::new(move |now| {
+        let spread = monitor.clock_spread(now.as_millis());
+        now.earlier_by(spread.behind)..=now.later_by(spread.ahead)
+    }));
     share_limits(process, distributor.shares());
     usage::report(process, distributor.meter());
     usage::report(process, distributor.refusals());

@@ -80,6 +80,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let ingester = Ingester::start_pending(parts).await?;
     instance_name::stop_when_displaced(process, Arc::clone(&ingester), displaced);
     process.metrics.include(registry);
+    let checked = Arc::clone(&ingester);
+    shared.follow_check(Dependency::WalDisk, &process.lifecycle, move || checked.disk_health());
     let api: Arc<dyn IngesterApi> = ingester.clone();
     process.mount.grpc.add_service(ingester_server(Arc::clone(&api)));
     // Cannot fail: only this role sets it, and each role is added once.

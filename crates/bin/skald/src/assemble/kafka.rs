@@ -9,6 +9,7 @@ use skald_distributor::{Distributor, Sender};
 use skald_http_formats::push::{IngestError, Records};
 use skald_kafka::{KafkaConsumer, KafkaParts, Sink, Skip};
 use skald_model::TenantId;
+use skald_monitor::Dependency;
 use skald_server::NO_AUTH_TENANT;
 use skald_usage::{Amount, Reason, Refusal};
 
@@ -35,6 +36,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     // Readiness ignores the brokers, so that their outage does not take the process's other roles out of service.
     let checked = Arc::clone(&consumer);
     process.lifecycle.add_dependency("kafka-brokers", move || checked.health());
+    let checked = Arc::clone(&consumer);
+    process.shared.follow_check(Dependency::Kafka, &process.lifecycle, move || checked.health());
     process.lifecycle.add_drain_step("kafka", move || async move { consumer.shutdown().await });
     Ok(())
 }

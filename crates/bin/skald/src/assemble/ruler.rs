@@ -53,7 +53,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let ruler = Arc::new(ruler);
     let (leaving, shown) = (Arc::clone(&ruler), Arc::clone(&ruler));
     process.status_rows.push(("Last alerts", Arc::new(move || describe(shown.deliveries()))));
-    let mut needs = vec![Dependency::Gossip, Dependency::BucketReads, Dependency::Frontends, Dependency::Relay];
+    let mut needs =
+        vec![Dependency::Gossip, Dependency::BucketReads, Dependency::Frontends, Dependency::Relay, Dependency::Clock];
     if shared.config.ruler.evaluation.query_frontend.address.is_empty() {
         needs.extend(process.needs_of_queries());
     }

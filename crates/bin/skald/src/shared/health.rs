@@ -18,7 +18,7 @@ impl Shared {
         let applies = |need: &Dependency| match need {
             // An outage of Consul or etcd hits all processes, which keep serving.
             Dependency::Gossip => self.config.gossips(),
-            Dependency::Ingesters | Dependency::Relay => !self.config.is_standalone(),
+            Dependency::Ingesters | Dependency::Relay | Dependency::Clock => !self.config.is_standalone(),
             _ => true,
         };
         self.monitor.add_work(work, &Vec::from_iter(needs.iter().copied().filter(applies)))
@@ -39,6 +39,25 @@ impl Shared {
         }
         let following = restarting("health of peers", (self.monitor.clone(), outliers), move |(monitor, outliers)| {
             Box::pin(monitor.follow(dependency, || outliers.probe_all(), || outliers.have_all_failed()))
+        });
+        tokio::spawn(lifecycle.shutdown_token().run_until_cancelled_owned(following));
+    }
+
+    /// Counts `dependency` as failed while the role's own `check` fails, with or without peers.
+    pub(crate) fn follow_check(
+        &self,
+        dependency: Dependency,
+        lifecycle: &Lifecycle,
+        check: impl Fn() -> Result<(), String> + Send + Sync + 'static,
+    ) {
+        let state = (self.monitor.clone(), self.clock.clone(), check);
+        let following = restarting("health of a dependency", state, move |(monitor, clock, check)| {
+            Box::pin(async move {
+                loop {
+                    monitor.record(dependency, check());
+                    sleep(clock.until_multiple(monitor.timing().tick)).await;
+                }
+            })
         });
         tokio::spawn(lifecycle.shutdown_token().run_until_cancelled_owned(following));
     }

@@ -26,8 +26,11 @@ struct Member {
     state: String,
     address: String,
     zone: String,
-    /// Time of the last heartbeat.
+    /// Time of the last heartbeat, by the member's clock.
     timestamp: String,
+    /// The same by the server's clock.
+    #[serde(skip_serializing)]
+    seen_timestamp: Option<String>,
     read_only: bool,
     /// The member lost rows from its disk, so other replicas may hold the only ones left.
     lost_rows: bool,
@@ -91,7 +94,7 @@ fn text(ring: &Ring, palette: Palette) -> String {
             (state, state_style),
             (or_dash(&member.zone), plain),
             (member.address.clone(), plain),
-            (age(&member.timestamp, &ring.now), plain),
+            (age(member.seen_timestamp.as_ref().unwrap_or(&member.timestamp), &ring.now), plain),
             (owns, plain),
             (or_dash(&log), plain),
             (or_dash(&member.version), plain),
@@ -112,7 +115,8 @@ fn age(heartbeat: &str, now: &str) -> String {
         (Ok(heartbeat), Ok(now)) => {
             let seconds = now.duration_since(heartbeat).as_secs();
             match seconds {
-                ..120 => format!("{seconds}s ago"),
+                ..0 => format!("clock {}s ahead", -seconds),
+                0..120 => format!("{seconds}s ago"),
                 120..7200 => format!("{}m ago", seconds / 60),
                 _ => format!("{}h ago", seconds / 3600),
             }
@@ -132,7 +136,7 @@ mod tests {
              "timestamp":"2024-01-01T00:00:57Z","registered_timestamp":"","read_only":true,"ownership":50.04,
              "writer":"w1","last_seq":12,"version":"0.1.0"},
             {"id":"ing-1","state":"ACTIVE","address":"10.0.0.2:9095","lost_rows":true,
-             "timestamp":"2024-01-01T00:00:59Z"},
+             "timestamp":"2024-01-01T00:25:56Z","seen_timestamp":"2024-01-01T00:00:59Z"},
             {"id":"ing-2","state":"UNHEALTHY","address":"10.0.0.2:9095","zone":"","timestamp":"2023-12-31T23:00:00Z"}]}"#;
         let ring: Ring = serde_json::from_str(ours).unwrap();
         assert_eq!(
@@ -144,6 +148,11 @@ mod tests {
         );
         assert_eq!(active(&ring), 2);
         assert!(text(&ring, Palette::new(true)).contains("\u{1b}[31mUNHEALTHY\u{1b}[0m"));
+    }
+
+    #[test]
+    fn an_age_is_never_negative() {
+        assert_eq!(age("2024-01-01T00:24:56Z", "2024-01-01T00:00:00Z"), "clock 1496s ahead");
     }
 
     #[test]

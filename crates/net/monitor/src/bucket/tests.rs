@@ -12,6 +12,7 @@ fn denied() -> BlobError {
 
 #[test]
 fn only_multiple_writers_need_atomic_creates() {
+    let skewed = BlobError::Denied { key: "k".to_owned(), reason: "403: RequestTimeTooSkewed".to_owned() };
     let unfit = || ProbeResult::Unsuitable { lacks: "work", error: denied() };
     for (result, other_writers, expect) in [
         (ProbeResult::Atomic, true, "taken"),
@@ -22,6 +23,7 @@ fn only_multiple_writers_need_atomic_creates() {
         (unfit(), true, "it does not work"),
         (unfit(), false, "it does not work"),
         (ProbeResult::Unreachable(denied()), true, "away: check the credentials"),
+        (ProbeResult::Unreachable(skewed), true, "away: check the time synchronisation"),
     ] {
         let verdict = match evaluate(result.clone(), other_writers) {
             Ok(()) => "taken".to_owned(),

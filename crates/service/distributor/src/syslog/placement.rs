@@ -89,8 +89,9 @@ fn sent_at(
     let time = message.time.filter(|_| listener.use_incoming_timestamp)?;
     let rejected_after = limits.reject_old_samples.then_some(limits.reject_old_samples_max_age.0);
     let ages = rejected_after.into_iter().chain(removed_after).filter(|age| !age.is_zero());
-    let oldest = ages.map(|age| now.earlier_by(age - AGE_MARGIN.min(age / 2))).fold(OLDEST, Timestamp::max);
-    let plausible = oldest..=now.later_by(limits.creation_grace_period.0);
+    let (earliest, latest) = listener.pipeline.possible_times(now).into_inner();
+    let oldest = ages.map(|age| earliest.earlier_by(age - AGE_MARGIN.min(age / 2))).fold(OLDEST, Timestamp::max);
+    let plausible = oldest..=latest.later_by(limits.creation_grace_period.0);
     let sent = time.resolve(&listener.zone, now).filter(|sent| plausible.contains(sent));
     listener.metrics.replaced_timestamps.inc_by(sent.is_none().into());
     sent

@@ -18,6 +18,9 @@ const WORKING_BYTES: u64 = 1 << 20;
 /// Ticks between sweeps for idle streams and closed live tails. A sweep visits all of them.
 const TICKS_PER_SWEEP: u32 = 30;
 
+/// Ticks for which a write that found no space counts. Only a later write could tell more, and none may come.
+const TICKS_WITHOUT_SPACE: u32 = 15;
+
 /// Time after which all distributors are taken to have the shard sizes that this process has.
 const SHARD_SIZES_SPREAD_MS: u64 = 10 * 60_000;
 
@@ -44,6 +47,7 @@ impl Ingester {
         let mut ticks = self.shared.clock.ticks(self.shared.settings.tick);
         let mut checked_position = 0;
         let mut count = 0u32;
+        let (mut failed_writes, mut ticks_without_space) = (0, 0u32);
         let mut shard_sizes = ShardSizes::default();
         let mut started_ns = self.shared.clock.now_ns();
         loop {
@@ -62,6 +66,10 @@ impl Ingester {
             if !is_at_rest || is_short || count.is_multiple_of(TICKS_AT_REST) {
                 self.refresh_disk().await;
             }
+            let failed = self.shared.wal().map_or(failed_writes, |wal| wal.stats().disk_full.load(Relaxed));
+            let has_failed = failed != std::mem::replace(&mut failed_writes, failed);
+            ticks_without_space = if has_failed { TICKS_WITHOUT_SPACE } else { ticks_without_space.saturating_sub(1) };
+            self.shared.wal_lacks_space.store(ticks_without_space > 0, Relaxed);
             let now_ns = self.shared.clock.now_ns();
             started_ns = started_ns.min(now_ns);
             // Rows may have arrived at any earlier time if they carry that of the replay, or of a clock that was ahead.
@@ -98,6 +106,26 @@ impl Ingester {
             }
             count = count.wrapping_add(1);
         }
+    }
+
+    /// Checks that the disk has room for pushes.
+    ///
+    /// # Errors
+    /// The cause and the remedy.
+    pub fn disk_health(&self) -> Result<(), String> {
+        let percent = self.shared.metrics.disk_usage_percent.get();
+        if self.shared.disk_full.load(Relaxed) {
+            return Err(format!(
+                "the disk of its WAL is {percent} % full, so it refuses pushes; free space there, or enlarge the volume"
+            ));
+        }
+        if self.shared.wal_lacks_space.load(Relaxed) {
+            return Err(format!(
+                "writes to its WAL find no space on a disk that is {percent} % full, so it refuses pushes; check the \
+                 volume's free space, quota and inodes"
+            ));
+        }
+        Ok(())
     }
 
     /// Refreshes the cached state of the ring and the disk.

@@ -143,6 +143,29 @@ async fn a_full_disk_drains_one_object_at_a_time() {
 }
 
 #[tokio::test]
+async fn a_full_disk_is_reported_until_it_has_room_even_without_pushes() {
+    let world = World::new(3);
+    let ingester = world.start().await;
+    push(&ingester, 1).await.unwrap();
+    assert_eq!(ingester.disk_health(), Ok(()));
+    world.disk.set_capacity(Some(world.disk.used_bytes()));
+    let mut ticks = tokio::time::interval(Duration::from_millis(1));
+    let cause = loop {
+        assert!(push(&ingester, 2).await.is_err());
+        if let Err(cause) = ingester.disk_health() {
+            break cause;
+        }
+        ticks.tick().await;
+    };
+    assert!(cause.contains("full, so it refuses pushes"), "{cause}");
+    assert_eq!(ingester.readiness(), Ok(()));
+    world.disk.set_capacity(None);
+    while ingester.disk_health().is_err() {
+        ticks.tick().await;
+    }
+}
+
+#[tokio::test]
 async fn shutdown_on_a_full_disk_loses_nothing() {
     let flushes = FullDisk::default();
     let mut world = World::new(2);

@@ -9,7 +9,7 @@ use skald_rules::Notification;
 use skald_server::{ApiError, Bounded};
 
 use super::error::api_error;
-use crate::{notify::WireAlert, shared::Shared};
+use crate::shared::Shared;
 
 /// Least time between two test messages of a tenant at one ruler.
 const INTERVAL: Duration = Duration::from_secs(30);
@@ -50,7 +50,7 @@ async fn send(
         ends_at: now + FIRING_NS,
     };
     let link = shared.links.of(&tenant, "", shared.clock.now_ms(), shared.clock.now_ms());
-    let alert = WireAlert::new(test, &shared.config.external_labels, link);
+    let alert = shared.wire_alert(test, link);
     let deliveries = shared.notifier.send_and_wait(&tenant, alert, WAIT).await;
     Ok((StatusCode::ACCEPTED, Json(json!({"deliveries": deliveries}))))
 }
