@@ -124,6 +124,10 @@ impl ServerError {
             status if status.is_server_error() => write!(f, "the proxy could not serve the request from {target}")?,
             _ => return f.write_str("the proxy rejected the request; check the login, and the proxy's rules and log)"),
         }
+        if path.ends_with("/status") {
+            return f
+                .write_str("; check that a query frontend runs, or send the command to another process with --addr)");
+        }
         f.write_str("; run `skaldctl status` to find a failing process, or read the proxy's log)")
     }
 }

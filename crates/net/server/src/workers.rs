@@ -201,7 +201,7 @@ pub struct TimeSlice {
 
 /// The error of cancelled work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("nobody waits for the result")]
+#[error("the request was cancelled before its work finished")]
 pub struct Cancelled;
 
 impl TimeSlice {
