@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use skald_ring::{HEALTH_RING, Incarnation, Rings, State};
+use skald_ring::{HEALTH_RING, Incarnation, Instance, Rings, State};
 
 use crate::timing::Timing;
 
@@ -103,8 +103,9 @@ impl Clocks {
         timing: &Timing,
         now: Duration,
     ) -> Result<(), ClockFault> {
-        let is_running = |id: &str| rings.get(HEALTH_RING, id).is_some_and(|it| it.instance.state == State::Active);
-        self.peers.retain(|id, _| is_running(id));
+        // A process whose clock jumps ahead takes all others for crashed, and forgets them. That must not cost them their votes.
+        let may_run = |report: &Instance| report.state == State::Active || report.forgotten;
+        self.peers.retain(|id, _| rings.get(HEALTH_RING, id).is_some_and(|record| may_run(&record.instance)));
         let reports = rings.records(HEALTH_RING).map(|record| &record.instance);
         for report in reports.filter(|it| it.state == State::Active && it.incarnation != Some(own)) {
             let written_ms = signed(report.heartbeat_ms);

@@ -39,8 +39,8 @@ pub struct ProcessHealth {
     requests: Standing,
     /// Time at which the quorum was lost or regained, while peers may not have noticed the same yet.
     gossip_changed_at: Option<Duration>,
-    /// Whether the last fault of the clock was a disagreement with a clear majority.
-    is_outvoted: bool,
+    /// The fault of the clock that counts, and the time at which it was last found.
+    clock_fault: Option<(ClockFault, Duration)>,
 }
 
 /// The standing of a process among the peers that could do some of its work.
@@ -89,7 +89,7 @@ impl ProcessHealth {
             works: BTreeMap::new(),
             requests: Standing::default(),
             gossip_changed_at: None,
-            is_outvoted: false,
+            clock_fault: None,
         }
     }
 
@@ -139,9 +139,16 @@ impl ProcessHealth {
 
     /// Records the result of [`crate::Clocks::compare`].
     pub fn record_clock(&mut self, result: Result<(), ClockFault>, now: Duration) {
-        if let Err(fault) = result {
-            self.is_outvoted = fault.is_outvoted;
-        }
+        let is_failing = self.failure(Dependency::Clock).is_some();
+        let result = result.map_err(|found| match self.clock_fault {
+            // The peers' reports show a change one by one, so a majority comes and goes meanwhile.
+            Some((last, at))
+                if is_failing && last.is_outvoted != found.is_outvoted && now < at + self.timing.failure =>
+            {
+                last
+            }
+            _ => self.clock_fault.insert((found, now)).0,
+        });
         self.record(Dependency::Clock, result.map_err(ClockFault::cause), now);
     }
 
@@ -255,7 +262,8 @@ impl ProcessHealth {
 
     /// The failing dependencies, except a clock that may be the right one.
     fn reasons_to_yield(&self) -> Dependencies {
-        self.those(Check::is_failing).without((!self.is_outvoted).then_some(Dependency::Clock))
+        let is_outvoted = self.clock_fault.is_some_and(|(fault, _)| fault.is_outvoted);
+        self.those(Check::is_failing).without((!is_outvoted).then_some(Dependency::Clock))
     }
 
     fn those(&self, is_included: impl Fn(&Check) -> bool) -> Dependencies {

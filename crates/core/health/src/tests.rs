@@ -212,6 +212,19 @@ fn only_distributors_and_rulers_yield_for_a_clock_and_only_to_a_clear_majority()
 }
 
 #[test]
+fn a_majority_that_is_lost_for_a_moment_still_counts() {
+    let mut process = ProcessHealth::new(timing());
+    process.add_work(Work::Pushes, &[Clock]);
+    let peer = process.report(true);
+    for second in 0..40 {
+        let now = Duration::from_secs(second);
+        process.record_clock(Err(ClockFault { others: 2, offset_ms: 720_000, is_outvoted: second <= 20 }), now);
+        process.compare(&[peer], now);
+        assert_eq!(process.ready().is_err(), (13..28).contains(&second), "{second}");
+    }
+}
+
+#[test]
 fn a_rebalance_is_no_failure_of_kafka() {
     let mut process = ProcessHealth::new(timing());
     for second in 0..70 {

@@ -1,7 +1,6 @@
 //! One process, whose peers report every five seconds.
 
 use proptest::{collection::vec, prelude::*};
-use skald_ring::Instance;
 
 use super::*;
 
@@ -98,6 +97,14 @@ fn a_peer_that_has_left_or_is_silent_has_no_vote() {
         observer.second += seconds;
         assert_eq!((observer.compare(), observer.spread()), (Ok(()), (0, 0)));
     }
+}
+
+#[test]
+fn a_peer_that_another_has_forgotten_keeps_its_vote() {
+    let mut observer = Observer::default();
+    assert_eq!(observer.run(4, &[720, 0]), Ok(()));
+    observer.rings.forget(HEALTH_RING, "1", 0);
+    assert_eq!((observer.compare(), observer.run(1, &[720, 0])), (Ok(()), Ok(())));
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! The rows that messages become.
 
+use std::time::Duration;
+
 use skald_config::SyslogListener;
 use skald_limits::{ByteSize, Limits, Period};
 
@@ -143,4 +145,16 @@ async fn streams_beyond_the_limit_share_one() {
     limits.demote_labels.names = vec!["hostname".to_owned()];
     let rows = store(SyslogListener::default(), limits, &messages).await;
     assert_eq!((rows.len(), rows.iter().any(is_overflow)), (6, false));
+}
+
+#[tokio::test]
+async fn a_timestamp_that_another_clock_allows_is_kept() {
+    let mut world = World::new(Limits::default());
+    let distributor = &world.listeners.as_ref().unwrap().distributor;
+    distributor.set_clock_readings(Box::new(|now| now..=now.later_by(Duration::from_mins(12))));
+    let address = world.open(SyslogListener::default());
+    send(address, "<14>1 2026-03-01T12:12:00Z web shop - - - paid\n").await;
+    world.until(|world| !world.rows().is_empty()).await;
+    assert_eq!(world.rows()[0].timestamp, START + 720 * SECOND);
+    world.shutdown().await;
 }
