@@ -4,6 +4,9 @@
 //! `SKALD_TEST_SEED` chooses other processes. With `SKALD_TEST_LONG`, the cluster has the default heartbeat timeout.
 
 use std::{
+    fs,
+    os::unix::fs::PermissionsExt,
+    path::PathBuf,
     process::Command,
     time::{Duration, Instant},
 };
@@ -22,6 +25,18 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Nothing listens on this port of the test's own address.
 const CLOSED_PORT: u16 = 9;
+
+/// A library that sets the wall clock of a process back by 12 minutes.
+const SLOW_CLOCK: &str = "#define _GNU_SOURCE
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+int clock_gettime(clockid_t clock, struct timespec *time) {
+    long failed = syscall(SYS_clock_gettime, clock, time);
+    if (!failed && clock == CLOCK_REALTIME) time->tv_sec -= 12 * 60;
+    return (int)failed;
+}
+";
 
 struct Drill {
     cluster: Cluster,
@@ -101,6 +116,20 @@ impl Drill {
         self.expect_ok().await
     }
 
+    /// Returns a program that runs Skald with [`SLOW_CLOCK`].
+    fn program_with_slow_clock(&self) -> Result<PathBuf> {
+        let [source, library, script] = ["slow.c", "slow.so", "slow"].map(|name| self.cluster.folder().join(name));
+        fs::write(&source, SLOW_CLOCK)?;
+        ensure!(Command::new("cc").args(["-shared", "-fPIC", "-o"]).args([&library, &source]).status()?.success());
+        let skald = Binaries::locate()?.all_in_one();
+        fs::write(
+            &script,
+            format!("#!/bin/sh\nLD_PRELOAD='{}' exec '{}' \"$@\"\n", library.display(), skald.display()),
+        )?;
+        fs::set_permissions(&script, fs::Permissions::from_mode(0o755))?;
+        Ok(script)
+    }
+
     /// Returns the exit status and the output of `skaldctl status -o FORMAT`.
     fn skaldctl(&mut self, format: &str) -> Result<(Option<i32>, String)> {
         let mut command = Command::new(Binaries::locate()?.all_in_one().with_file_name("skaldctl"));
@@ -114,7 +143,7 @@ impl Drill {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lost_processes_are_named() -> Result<()> {
+async fn faults_of_processes_are_named() -> Result<()> {
     let mut drill = Drill::start().await?;
     ensure!(drill.skaldctl("default")?.0 == Some(0));
 
@@ -139,6 +168,19 @@ async fn lost_processes_are_named() -> Result<()> {
     drill.cluster.process(&name)?.stop().await?;
     drill.expect(&name, "has not come back").await?;
     drill.cluster.process(&name)?.start()?;
+    drill.expect_ok().await?;
+
+    // A wrong clock.
+    let (name, program) = (drill.any(&[Service::Distributor, Service::Querier]), drill.program_with_slow_clock()?);
+    let process = drill.cluster.process(&name)?;
+    process.stop().await?;
+    process.set_program(program);
+    process.start()?;
+    drill.expect(&name, "its clock is 12m behind").await?;
+    let process = drill.cluster.process(&name)?;
+    process.kill();
+    process.set_program(Binaries::locate()?.all_in_one());
+    process.start()?;
     drill.expect_ok().await?;
 
     // A role without a process.
@@ -188,13 +230,13 @@ async fn failing_dependencies_are_named() -> Result<()> {
     // A broken overrides file.
     let (name, file) =
         (drill.any(&[Service::Distributor, Service::Querier]), drill.cluster.folder().join("drill.yaml"));
-    std::fs::write(&file, "overrides: {}")?;
+    fs::write(&file, "overrides: {}")?;
     drill.cluster.set("runtime_config.file", &file.display().to_string());
     drill.cluster.set("runtime_config.period", "1s");
     drill.cluster.reconfigure(&name)?.restart(TIMEOUT).await?;
-    std::fs::write(&file, "overrides: {t: {no_such_limit: 1}}")?;
+    fs::write(&file, "overrides: {t: {no_such_limit: 1}}")?;
     drill.expect(&name, "runtime_config.file").await?;
-    std::fs::write(&file, "overrides: {}")?;
+    fs::write(&file, "overrides: {}")?;
     drill.expect_ok().await
 }
 

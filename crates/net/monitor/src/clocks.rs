@@ -39,7 +39,8 @@ mod tests {
         let monitor = Monitor::new(ring.heartbeat_timeout);
         monitor.add_work(Work::Pushes, &[Dependency::Clock]);
         let checked = monitor.clone();
-        let membership = Membership { identity: Default::default(),
+        let membership = Membership {
+            identity: Default::default(),
             monitor,
             gossip: Gossip::in_process(Clock::new(now_ns)),
             ring,
