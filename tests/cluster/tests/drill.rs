@@ -79,7 +79,7 @@ impl Drill {
                 return Ok(status);
             }
             if began.elapsed() > limit {
-                bail!("{url} says {status:#}");
+                bail!("{url} says {status}");
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -166,7 +166,7 @@ async fn faults_of_processes_are_named() -> Result<()> {
     // An ingester that was stopped, and does not come back.
     let name = drill.any(&[Service::Ingester]);
     drill.cluster.process(&name)?.stop().await?;
-    drill.expect(&name, "has not come back").await?;
+    drill.expect("The ring has 2 of the 3 ingesters", &name).await?;
     drill.cluster.process(&name)?.start()?;
     drill.expect_ok().await?;
 
@@ -221,6 +221,9 @@ async fn failing_dependencies_are_named() -> Result<()> {
     let closed = format!("{}:{CLOSED_PORT}", drill.cluster.process(&name)?.address());
     drill.misconfigure(&name, "storage_config.s3.endpoint", &format!("http://{closed}"), "object store").await?;
 
+    let rules = "{name: g, interval: 1s, rules: [{alert: Silence, expr: 'absent_over_time({app=\"none\"} [1m])'}]}";
+    let url = format!("{}/loki/api/v1/rules/drill", drill.cluster.process("ruler-0")?.http_url());
+    drill.cluster.http()?.post(url).header("X-Scope-OrgID", "t").body(rules).send().await?.error_for_status()?;
     let path = "ruler.evaluation.query_frontend.address";
     drill.misconfigure("ruler-0", path, &closed, "query frontend").await?;
     drill

@@ -83,7 +83,7 @@ impl Membership {
 
     fn publish(&self, record: Instance) {
         if let Err(error) = self.gossip.update(HEALTH_RING, record) {
-            tracing::error!(%error, "the health report was not written");
+            tracing::error!(%error, "cannot publish the health report, so peers and /status do not see this process; check the length of its name, zone and address");
         }
     }
 

@@ -10,6 +10,8 @@ pub(super) enum Fault {
     Dependency(Dependency),
     /// A role that no process runs.
     MissingRole,
+    /// Fewer ingesters than the replication factor. One that has flushed all its lines leaves no row.
+    TooFewIngesters,
     Avoided,
     NotReady,
     RejectedFiles,
@@ -17,13 +19,14 @@ pub(super) enum Fault {
 }
 
 /// A fault can cause the later ones. A wrong clock makes S3 reject requests, which makes index gateways fail, and so on.
-pub(super) const CAUSES_FIRST: [Fault; 18] = [
+pub(super) const CAUSES_FIRST: [Fault; 19] = [
     Fault::Unreachable,
     Fault::Dependency(Clock),
     Fault::Dependency(WalDisk),
     Fault::Dependency(BucketReads),
     Fault::Dependency(BucketWrites),
     Fault::MissingRole,
+    Fault::TooFewIngesters,
     Fault::Dependency(Gossip),
     Fault::Dependency(Ingesters),
     Fault::Dependency(IndexGateways),
@@ -63,7 +66,7 @@ impl Fault {
             Self::NotReady => "cannot become ready",
             Self::RejectedFiles => "cannot load a changed file",
             // These belong to no process.
-            Self::MissingRole | Self::TooFewZones => "",
+            Self::MissingRole | Self::TooFewIngesters | Self::TooFewZones => "",
         }
     }
 
@@ -71,7 +74,7 @@ impl Fault {
     pub(super) fn stops(self) -> Roles {
         match self {
             Self::Unreachable | Self::MissingRole | Self::NotReady => Roles::ALL | Roles::KAFKA,
-            Self::Dependency(WalDisk) => Roles::INGESTER,
+            Self::Dependency(WalDisk) | Self::TooFewIngesters => Roles::INGESTER,
             Self::Dependency(BucketReads) => Roles::QUERIER | Roles::GATEWAY | Roles::COMPACTOR | Roles::RULER,
             Self::Dependency(BucketWrites) => Roles::COMPACTOR,
             Self::Dependency(Gossip) => {
@@ -90,6 +93,7 @@ impl Fault {
     pub(super) fn runbook(self, roles: Roles) -> &'static str {
         match self {
             Self::Unreachable if roles.overlaps(Roles::INGESTER) => "SkaldIngesterUnhealthy",
+            Self::TooFewIngesters => "SkaldIngesterUnhealthy",
             Self::Unreachable | Self::MissingRole | Self::NotReady => "SkaldComponentDown",
             Self::Dependency(Clock) => "SkaldClockIsWrong",
             Self::Dependency(WalDisk) => "SkaldIngesterDiskFilling",

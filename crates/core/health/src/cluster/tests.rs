@@ -193,6 +193,37 @@ fn a_stopped_role_is_missed() {
 }
 
 #[test]
+fn an_ingester_that_left_with_everything_flushed_is_missed() {
+    let mut cluster = Cluster::new();
+    for (ring, record) in cluster.kill("ingester-2").records {
+        cluster.rings.update(ring, Instance { state: State::Left, ..record }, cluster.now_ms).unwrap();
+    }
+    cluster.pass(55);
+    assert_eq!(cluster.status().state, Changing);
+    cluster.pass(10);
+    cluster.expect(
+        Failing,
+        "The ring has 2 of the 3 ingesters that common.replication_factor needs since ingester-2 left, so new lines have \
+         fewer replicas, which users do not notice yet; see SkaldIngesterUnhealthy in the runbooks.",
+    );
+    cluster.start("ingester-2");
+    cluster.expect_ok();
+}
+
+#[test]
+fn an_ingester_that_stopped_with_unflushed_lines_is_missed() {
+    let mut cluster = Cluster::new();
+    cluster.stop("ingester-2");
+    cluster.pass(61);
+    assert!(
+        cluster
+            .status()
+            .verdict
+            .starts_with("ingester-2 cannot be reached (it stopped 61 s ago, and has not come back)")
+    );
+}
+
+#[test]
 fn a_crashed_role_is_still_missed_when_its_process_is_forgotten() {
     let mut cluster = Cluster::new();
     let records = cluster.kill("compactor-0").records;

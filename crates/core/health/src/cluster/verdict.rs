@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use skald_ring::State;
+
 use super::{
-    ClusterState, ClusterStatus, Observations, Roles,
+    ClusterState, ClusterStatus, Member, Observations, Roles,
     fault::{CAUSES_FIRST, Fault},
     rows::{Readiness, Row, one_line},
 };
@@ -20,6 +22,10 @@ struct Cluster<'a> {
     missing: Roles,
     /// The missing roles that no restart explains.
     overdue: Roles,
+    /// The number of ingesters that the replication factor needs beyond those with a row.
+    missing_ingesters: usize,
+    /// False while a restart explains them.
+    lacks_ingesters: bool,
 }
 
 pub(super) fn of(observations: &Observations, rows: &[Row<'_>], timing: &Timing) -> ClusterStatus {
@@ -31,7 +37,11 @@ pub(super) fn of(observations: &Observations, rows: &[Row<'_>], timing: &Timing)
     let recent = members().filter(|member| member.silence <= timing.restart);
     let restarting = recent.fold(Roles::default(), |all, member| all | member.roles);
     let overdue = if is_new { Roles::default() } else { Roles(missing.0 & !restarting.0) };
-    let cluster = Cluster { observations, rows, missing, overdue };
+    let ingesters = rows.iter().filter(|row| row.member.roles.overlaps(Roles::INGESTER)).count();
+    let missing_ingesters = observations.ring.replication_factor.saturating_sub(ingesters);
+    let has_just_left = left_ingesters(observations).any(|member| member.silence <= timing.restart);
+    let lacks_ingesters = missing_ingesters > 0 && !is_new && !has_just_left;
+    let cluster = Cluster { observations, rows, missing, overdue, missing_ingesters, lacks_ingesters };
     let (state, verdict, runbook) = match cluster.cut_off().or_else(|| cluster.first_fault()) {
         Some((text, runbook)) => {
             (ClusterState::Failing, format!("{text}; see {runbook} in the runbooks."), Some(runbook))
@@ -76,6 +86,13 @@ impl Cluster<'_> {
             let roles = affected.iter().fold(Roles::default(), |all, row| all | row.member.roles);
             let text = match fault {
                 Fault::TooFewZones => one_line(self.observations.zone_problem.as_deref()?),
+                Fault::TooFewIngesters if self.lacks_ingesters => {
+                    let last = left_ingesters(self.observations).min_by_key(|member| member.silence);
+                    let since = last.and_then(|it| it.name.as_ref()).map_or_else(String::new, |name| format!(" since {name} left"));
+                    let (needed, consequences) = (self.observations.ring.replication_factor, self.consequences(fault, &[]));
+                    let running = needed - self.missing_ingesters;
+                    format!("The ring has {running} of the {needed} ingesters that common.replication_factor needs{since}, so {consequences}")
+                }
                 Fault::MissingRole if self.overdue != Roles::default() => {
                     let roles = list(self.overdue.names().map(str::to_owned).collect());
                     format!("No process runs the {roles}, so {}", self.consequences(fault, &[]))
@@ -126,7 +143,8 @@ impl Cluster<'_> {
         if !texts.is_empty() {
             return list(texts.into_iter().map(str::to_owned).collect());
         }
-        let has_ingester = affected.iter().any(|row| row.member.roles.overlaps(Roles::INGESTER));
+        let has_ingester =
+            fault == Fault::TooFewIngesters || affected.iter().any(|row| row.member.roles.overlaps(Roles::INGESTER));
         match fault {
             Fault::Dependency(Dependency::Clock) => "whatever depends on the current time may be early or late",
             Fault::RejectedFiles => "the last valid version stays in effect",
@@ -141,10 +159,11 @@ impl Cluster<'_> {
     /// What users notice if more ingesters or zones fail than replication tolerates.
     fn of_ingesters(&self) -> Option<&'static str> {
         let ring = &self.observations.ring;
+        let absent = if self.lacks_ingesters { self.missing_ingesters } else { 0 };
         let exceeds_tolerance = |is_lost: &dyn Fn(&Row<'_>) -> bool| {
             let lost = self.rows.iter().filter(|row| row.member.roles.overlaps(Roles::INGESTER) && is_lost(row));
             let domains = lost.map(|row| if ring.zone_awareness { &row.member.instance.zone } else { row.name() });
-            domains.collect::<BTreeSet<&str>>().len() > ring.replication_factor.saturating_sub(ring.quorum())
+            domains.collect::<BTreeSet<&str>>().len() + absent > ring.replication_factor.saturating_sub(ring.quorum())
         };
         let is_down = |row: &Row<'_>| row.cause(Fault::Unreachable).or(row.cause(Fault::NotReady)).is_some();
         if self.overdue.overlaps(Roles::INGESTER) || exceeds_tolerance(&is_down) {
@@ -173,8 +192,16 @@ impl Cluster<'_> {
                 list(self.missing.names().map(str::to_owned).collect())
             ));
         }
+        if self.missing_ingesters > 0 && !self.missing.overlaps(Roles::INGESTER) {
+            texts.push("the ring has fewer ingesters than common.replication_factor at the moment".to_owned());
+        }
         (!texts.is_empty()).then(|| texts.join(", and "))
     }
+}
+
+fn left_ingesters(observations: &Observations) -> impl Iterator<Item = &Member> {
+    let members = observations.members.iter().map(|(member, _)| member);
+    members.filter(|member| member.ingester == Some(State::Left))
 }
 
 fn is_stopped(row: &Row<'_>, role: Roles) -> bool {
