@@ -41,15 +41,18 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
 struct Drill {
     cluster: Cluster,
     random: StdRng,
+    /// The time at which the first processes are a heartbeat timeout old.
+    aged_at: tokio::time::Instant,
 }
 
 impl Drill {
     async fn start() -> Result<Self> {
-        let timeout = if std::env::var_os("SKALD_TEST_LONG").is_some() { "1m" } else { "20s" };
+        let timeout = if std::env::var_os("SKALD_TEST_LONG").is_some() { 60 } else { 20 };
         let topology = Topology { volume_bytes: Some(64 << 20), redis: false, ..Topology::quick() };
         let seed = std::env::var("SKALD_TEST_SEED").map_or(Ok(1), |seed| seed.parse())?;
-        let cluster = cluster_of(topology.with("common.ring.heartbeat_timeout", timeout)).await;
-        let mut drill = Self { cluster, random: StdRng::seed_from_u64(seed) };
+        let cluster = cluster_of(topology.with("common.ring.heartbeat_timeout", &format!("{timeout}s"))).await;
+        let aged_at = tokio::time::Instant::now() + Duration::from_secs(timeout);
+        let mut drill = Self { cluster, aged_at, random: StdRng::seed_from_u64(seed) };
         drill.expect_ok().await?;
         Ok(drill)
     }
@@ -183,6 +186,11 @@ async fn faults_of_processes_are_named() -> Result<()> {
     process.start()?;
     drill.expect_ok().await?;
 
+    // A process that gossips, and whose gRPC port others cannot reach.
+    let name = drill.any(&[Service::Distributor, Service::Compactor]);
+    let elsewhere = skald_testkit::own_address().to_string();
+    drill.misconfigure(&name, "server.grpc_listen_address", &elsewhere, "gRPC port").await?;
+
     // A role without a process.
     drill.cluster.process("compactor-0")?.stop().await?;
     drill.expect("No process runs the compactor", "compaction waits").await?;
@@ -258,6 +266,9 @@ async fn load_and_a_rolling_restart_raise_no_alarm() -> Result<()> {
         drill.cluster.process(name)?.wait_ready(TIMEOUT).await?;
     }
     let load = Load::start(drill.cluster.client("t")?);
+    // Young processes get more patience.
+    load.wait_for(100, TIMEOUT).await?;
+    tokio::time::sleep_until(drill.aged_at).await;
     for name in &names {
         let (url, http) = (drill.observer(name)?, drill.cluster.http()?);
         let watching = async {

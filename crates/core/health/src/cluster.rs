@@ -127,3 +127,14 @@ impl ClusterStatus {
         (!self.missing_roles.is_empty()).then(|| format!("Missing roles: {}.", self.missing_roles.join(", ")))
     }
 }
+
+/// Fits `text`, which may be anything that a peer or the object store has sent, into a sentence.
+fn one_line(text: &str) -> String {
+    const CHARS_MAX: usize = 300;
+    let words = text.split(|character: char| character.is_whitespace() || character.is_control());
+    let line = Vec::from_iter(words.filter(|word| !word.is_empty())).join(" ");
+    match line.char_indices().nth(CHARS_MAX) {
+        Some((end, _)) => format!("{}…", &line[..end]),
+        None => line.trim_end_matches('.').to_owned(),
+    }
+}

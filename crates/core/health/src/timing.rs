@@ -34,6 +34,8 @@ pub struct Timing {
     pub silence_max: Duration,
     /// Silence of all other processes after which a process is cut off, and age at which a report is ignored: 30 s.
     pub isolation: Duration,
+    /// Time within which the next report of a running process arrives: 7.5 s.
+    pub heard: Duration,
     /// Time that a process may be away for a restart, and then unready, before `/status` calls that a fault: 1 min.
     pub restart: Duration,
     /// The same for an ingester that replays its WAL: 5 min.
@@ -57,6 +59,7 @@ impl Timing {
             silence: timeout / 3,
             silence_max: timeout * 5 / 6,
             isolation: timeout / 2,
+            heard: timeout / 8,
             restart: timeout,
             replay: timeout * 5,
         }

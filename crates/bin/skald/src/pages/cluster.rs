@@ -1,6 +1,6 @@
 //! The verdict and the table of processes at the top of `/status`, and this process's answer to the others.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use futures::{StreamExt, stream};
@@ -8,7 +8,7 @@ use skald_health::{ClusterState, ClusterStatus, Description, Member, Observation
 use skald_runtime::blocking;
 use skald_server::{Lifecycle, Markup, Metrics};
 use skald_wire::{RpcError, api::ProcessApi, pb};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::figures::sums_by;
 use crate::{process::AvoidedQueriers, shared::Shared};
@@ -50,23 +50,51 @@ impl ProcessApi for Observer {
 impl Observer {
     /// Asks all processes, and judges the cluster. It needs neither the bucket nor a ready process.
     pub(super) async fn status(&self) -> ClusterStatus {
+        let (shared, timing) = (&self.shared, self.shared.monitor.timing());
+        let mut members = self.ask_all().await;
+        let unanswered = members.iter().filter(|(member, answer)| answer.is_none() && member.should_answer(timing));
+        let suspects: BTreeSet<_> = unanswered.map(|(member, _)| member.instance.incarnation).collect();
+        if !suspects.is_empty() {
+            // A process that has crashed sends no further report, and one that stops says so within a tick.
+            let since = Instant::now() + timing.tick * 2;
+            let is_suspect =
+                |member: &Member| suspects.contains(&member.instance.incarnation) && member.should_answer(timing);
+            let is_confirmed = |member: &Member| Instant::now() > since && member.was_heard_within(since.elapsed());
+            while self.members().iter().any(|member| is_suspect(member) && !is_confirmed(member)) {
+                sleep(timing.tick / 4).await;
+            }
+            let confirmed: BTreeSet<_> =
+                self.members().iter().filter(|it| is_suspect(it)).map(|it| it.instance.incarnation).collect();
+            members = self.ask_all().await;
+            for (member, answer) in &mut members {
+                member.is_port_unreachable = answer.is_none() && confirmed.contains(&member.instance.incarnation);
+            }
+        }
+        let (own, zone_problem) = (shared.identity.incarnation, shared.monitor.zone_problem());
+        Observations { own, members, ring: shared.ring, zone_problem }.status()
+    }
+
+    fn members(&self) -> Vec<Member> {
         let shared = &self.shared;
-        let own = shared.identity.incarnation;
-        let record = shared.monitor.report(self.lifecycle.ready().is_ok()).to_record(own, &shared.process_identity());
-        let members = Member::all(&shared.gossip.snapshot(), record, shared.gossip.now_ms());
+        let report = shared.monitor.report(self.lifecycle.ready().is_ok());
+        let own = report.to_record(shared.identity.incarnation, &shared.process_identity());
+        Member::all(&shared.gossip.snapshot(), own, shared.gossip.now_ms())
+    }
+
+    async fn ask_all(&self) -> Vec<(Member, Option<Description>)> {
         let deadline = Instant::now() + TIMEOUT;
         let ask = |member: Member| async move {
-            let response = if member.instance.incarnation == Some(own) {
+            let response = if member.instance.incarnation == Some(self.shared.identity.incarnation) {
                 self.describe().await.ok()
             } else if member.can_be_asked() {
-                timeout_at(deadline, shared.peers.process(&member.instance).describe()).await.ok().and_then(Result::ok)
+                let client = self.shared.peers.process(&member.instance);
+                timeout_at(deadline, client.describe()).await.ok().and_then(Result::ok)
             } else {
                 None
             };
             (member, response.map(description))
         };
-        let members = stream::iter(members).map(ask).buffer_unordered(CALLS_MAX).collect().await;
-        Observations { own, members, ring: shared.ring, zone_problem: shared.monitor.zone_problem() }.status()
+        stream::iter(self.members()).map(ask).buffer_unordered(CALLS_MAX).collect().await
     }
 }
 

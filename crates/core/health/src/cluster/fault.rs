@@ -12,6 +12,7 @@ pub(super) enum Fault {
     MissingRole,
     /// Fewer ingesters than the replication factor. One that has flushed all its lines leaves no row.
     TooFewIngesters,
+    CrashLoop,
     Avoided,
     NotReady,
     RejectedFiles,
@@ -19,7 +20,7 @@ pub(super) enum Fault {
 }
 
 /// A fault can cause the later ones. A wrong clock makes S3 reject requests, which makes index gateways fail, and so on.
-pub(super) const CAUSES_FIRST: [Fault; 19] = [
+pub(super) const CAUSES_FIRST: [Fault; 20] = [
     Fault::Unreachable,
     Fault::Dependency(Clock),
     Fault::Dependency(WalDisk),
@@ -27,6 +28,7 @@ pub(super) const CAUSES_FIRST: [Fault; 19] = [
     Fault::Dependency(BucketWrites),
     Fault::MissingRole,
     Fault::TooFewIngesters,
+    Fault::CrashLoop,
     Fault::Dependency(Gossip),
     Fault::Dependency(Ingesters),
     Fault::Dependency(IndexGateways),
@@ -63,6 +65,7 @@ impl Fault {
             Self::Dependency(Relay) => "cannot relay alerts through another ruler",
             Self::Dependency(Kafka) => "cannot consume from Kafka",
             Self::Avoided => "cannot run the query scheduler's probes",
+            Self::CrashLoop => "cannot stay running",
             Self::NotReady => "cannot become ready",
             Self::RejectedFiles => "cannot load a changed file",
             // These belong to no process.
@@ -73,7 +76,7 @@ impl Fault {
     /// The roles whose work the fault stops.
     pub(super) fn stops(self) -> Roles {
         match self {
-            Self::Unreachable | Self::MissingRole | Self::NotReady => Roles::ALL | Roles::KAFKA,
+            Self::Unreachable | Self::MissingRole | Self::CrashLoop | Self::NotReady => Roles::ALL | Roles::KAFKA,
             Self::Dependency(WalDisk) | Self::TooFewIngesters => Roles::INGESTER,
             Self::Dependency(BucketReads) => Roles::QUERIER | Roles::GATEWAY | Roles::COMPACTOR | Roles::RULER,
             Self::Dependency(BucketWrites) => Roles::COMPACTOR,
@@ -94,7 +97,7 @@ impl Fault {
         match self {
             Self::Unreachable if roles.overlaps(Roles::INGESTER) => "SkaldIngesterUnhealthy",
             Self::TooFewIngesters => "SkaldIngesterUnhealthy",
-            Self::Unreachable | Self::MissingRole | Self::NotReady => "SkaldComponentDown",
+            Self::Unreachable | Self::MissingRole | Self::CrashLoop | Self::NotReady => "SkaldComponentDown",
             Self::Dependency(Clock) => "SkaldClockIsWrong",
             Self::Dependency(WalDisk) => "SkaldIngesterDiskFilling",
             Self::Dependency(Receivers) => "SkaldAlertsNotSent",

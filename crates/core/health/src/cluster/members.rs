@@ -13,7 +13,8 @@ use skald_ring::{
     RULER_RING, Record, Rings, SCHEDULER_RING, State,
 };
 
-use crate::{Report, Work};
+use super::one_line;
+use crate::{Report, Timing, Work};
 
 /// A set of roles. The bits travel in health reports, and never change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -98,6 +99,8 @@ pub struct Member {
     pub(super) heartbeat_ms: u64,
     /// True if it has stopped in order, or was forgotten. An ingester with unflushed lines stays.
     pub(super) has_left: bool,
+    /// True if it has not answered before and after a heartbeat that says it is ready.
+    pub is_port_unreachable: bool,
 }
 
 impl Member {
@@ -124,14 +127,25 @@ impl Member {
         !self.has_left && !self.instance.addr.is_empty()
     }
 
+    /// Whether its last report is recent, and says that it is ready and can answer.
+    pub fn should_answer(&self, timing: &Timing) -> bool {
+        let is_ready = self.report.is_some_and(|report| report.is_ready);
+        is_ready && !self.has_left && self.instance.process.is_some() && self.silence <= timing.heard
+    }
+
+    /// Whether a heartbeat has arrived within `time`.
+    pub fn was_heard_within(&self, time: Duration) -> bool {
+        self.silence <= time
+    }
+
     fn of_record(ring: &str, instance: Arc<Instance>, silence: Duration) -> Self {
         let is_report = ring == HEALTH_RING;
         let (name, roles) = match &instance.process {
-            Some(process) => (Some(process.name.clone()), Roles(process.roles)),
+            Some(process) => (Some(one_line(&process.name)), Roles(process.roles)),
             None if is_report => (None, Roles::default()),
             None => {
                 let roles = ROLES.iter().filter(|(_, own)| *own == Some(ring)).map(|(name, _)| *name);
-                (Some(instance.id.clone()), Roles::named(roles))
+                (Some(one_line(&instance.id)), Roles::named(roles))
             }
         };
         Self {
@@ -142,6 +156,7 @@ impl Member {
             silence,
             heartbeat_ms: instance.heartbeat_ms,
             has_left: instance.state == State::Left,
+            is_port_unreachable: false,
             instance,
         }
     }
@@ -158,11 +173,11 @@ impl Member {
             instance: if all.instance.addr.is_empty() { part.instance } else { all.instance },
             name: all.name.or(part.name),
             roles: all.roles | part.roles,
-            report: all.report,
             ingester: all.ingester.or(part.ingester),
             silence: all.silence.min(part.silence),
             heartbeat_ms: all.heartbeat_ms.max(part.heartbeat_ms),
             has_left: all.has_left || part.has_left,
+            ..all
         })?;
         if let Some(state) = member.ingester {
             member.has_left = state == State::Left;

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use skald_ring::State;
 
-use super::{Description, Member, Observations, ProcessStatus, Roles, fault::Fault};
+use super::{Description, Member, Observations, ProcessStatus, Roles, fault::Fault, one_line};
 use crate::{Dependency, Timing};
 
-/// Limit on a cause, which may quote a whole response of the object store.
-const CAUSE_CHARS_MAX: usize = 300;
+/// The number of recent crashes under one name that make a crash loop.
+const CRASHES_MIN: usize = 3;
 
 /// Stands for the cause where only gossip tells of a process.
 const UNKNOWN_CAUSE: &str = "its own /status has the cause";
@@ -43,9 +43,18 @@ pub(super) fn of<'a>(observations: &'a Observations, timing: &Timing) -> Vec<Row
     });
     let mut rows: Vec<_> =
         current.map(|(member, description)| Row::new(member, description.as_ref(), timing)).collect();
-    remove_replaced(&mut rows, observations);
+    remove_replaced(&mut rows, observations, timing);
     for row in &mut rows {
         row.add_avoidance(observations, timing);
+        row.add_crashes(observations, timing);
+    }
+    // Peers notice the loss of a process before its silence is long enough to be a fault of its own.
+    let has_symptoms = rows.iter().any(|row| !row.faults.is_empty());
+    for row in &mut rows {
+        if has_symptoms && row.readiness == Readiness::Silent {
+            row.readiness = Readiness::Unreachable;
+            row.faults.extend(row.remarks.drain(..).take(1).map(|silence| (Fault::Unreachable, silence)));
+        }
         row.faults.sort_by_key(|(fault, _)| fault.rank());
     }
     rows.sort_by(|a, b| (a.faults.is_empty(), a.name()).cmp(&(b.faults.is_empty(), b.name())));
@@ -62,18 +71,26 @@ fn succeeds(later: &Member, earlier: &Member) -> bool {
 }
 
 /// A Deployment replaces a crashed pod with one of another name. Each new name makes up for one process without a WAL.
-fn remove_replaced(rows: &mut Vec<Row<'_>>, observations: &Observations) {
-    let is_new_name = |member: &Member| !observations.members.iter().any(|(other, _)| succeeds(member, other));
-    let running = rows.iter().filter(|row| row.readiness != Readiness::Unreachable).map(|row| row.member);
-    let mut newcomers: Vec<_> = running.filter(|member| is_new_name(member)).collect();
+fn remove_replaced(rows: &mut Vec<Row<'_>>, observations: &Observations, timing: &Timing) {
+    let members = || observations.members.iter().map(|(member, _)| member);
+    let is_first_run = |member: &&Member| !members().any(|other| succeeds(member, other));
+    let mut newcomers: Vec<_> = members().filter(is_first_run).collect();
     newcomers.sort_by_key(|member| member.started_ms());
     rows.sort_by_key(|row| row.member.heartbeat_ms);
+    let restart_ms = timing.restart.as_millis() as u64;
     rows.retain(|row| {
         let lost = row.member;
-        if row.readiness != Readiness::Unreachable || lost.roles.overlaps(Roles::INGESTER) {
+        let is_lost = matches!(row.readiness, Readiness::Silent | Readiness::Unreachable) && !lost.is_port_unreachable;
+        if !is_lost || lost.roles.overlaps(Roles::INGESTER) {
             return true;
         }
-        let replaces = |new: &&Member| new.roles == lost.roles && new.started_ms() > lost.heartbeat_ms;
+        // A rollout starts the new pod shortly before it ends the old one. Two that started together are peers.
+        let overlap_ms = if lost.uptime() > timing.restart * 2 { restart_ms } else { 0 };
+        let replaces = |new: &&Member| {
+            new.roles == lost.roles
+                && new.name != lost.name
+                && new.started_ms().saturating_add(overlap_ms) > lost.heartbeat_ms
+        };
         newcomers.iter().position(replaces).map(|position| newcomers.remove(position)).is_none()
     });
 }
@@ -96,7 +113,18 @@ impl<'a> Row<'a> {
                 };
                 row.faults.push((Fault::Unreachable, cause));
             }
-            None if member.silence > timing.idle_period => {
+            None if member.is_port_unreachable => {
+                row.readiness = Readiness::Unreachable;
+                let cause = format!(
+                    "its heartbeats arrive, but its gRPC port {} does not answer",
+                    one_line(&member.instance.addr)
+                );
+                row.faults.push((Fault::Unreachable, cause));
+            }
+            // Version 1.4 never answers, so only a longer silence means anything.
+            None if member.silence
+                > if member.instance.process.is_some() { timing.heard } else { timing.idle_period } =>
+            {
                 row.readiness = Readiness::Silent;
                 row.remarks.push(format!("no heartbeat for {}", age(member.silence)));
             }
@@ -128,12 +156,9 @@ impl<'a> Row<'a> {
         };
         let failing = Dependency::ALL.into_iter().filter(|dependency| report.failing.contains(*dependency));
         self.faults.extend(failing.map(|dependency| (Fault::Dependency(dependency), UNKNOWN_CAUSE.to_owned())));
+        // The report does not say why, or for how long. A process that stops has closed its ports, and looks the same.
         if !report.is_ready {
-            self.set_unready(UNKNOWN_CAUSE.to_owned(), timing);
-        }
-        if self.member.instance.process.is_some() {
-            self.remarks
-                .push(format!("did not answer this page; its last heartbeat was {} ago", age(self.member.silence)));
+            self.readiness = Readiness::NotReady;
         }
     }
 
@@ -153,8 +178,19 @@ impl<'a> Row<'a> {
         }
     }
 
+    fn add_crashes(&mut self, observations: &Observations, timing: &Timing) {
+        let earlier =
+            observations.members.iter().filter(|(run, answer)| answer.is_none() && succeeds(self.member, run));
+        let crashes = earlier.filter(|(run, _)| !run.has_left && run.silence <= timing.replay).count();
+        if crashes >= CRASHES_MIN && self.member.uptime() <= timing.restart {
+            self.faults.push((Fault::CrashLoop, format!("{crashes} crashes within {}", age(timing.replay))));
+        }
+    }
+
     fn add_avoidance(&mut self, observations: &Observations, timing: &Timing) {
-        if !self.member.roles.overlaps(Roles::QUERIER) || self.readiness != Readiness::Ready {
+        if !self.member.roles.overlaps(Roles::QUERIER)
+            || !matches!(self.readiness, Readiness::Ready | Readiness::Silent)
+        {
             return;
         }
         let avoidances = observations.members.iter().flat_map(|(scheduler, description)| {
@@ -195,8 +231,8 @@ impl<'a> Row<'a> {
         ProcessStatus {
             name: self.name().to_owned(),
             roles: self.member.roles.names().map(str::to_owned).collect(),
-            zone: self.member.instance.zone.clone(),
-            version: self.member.instance.version.clone(),
+            zone: one_line(&self.member.instance.zone),
+            version: one_line(&self.member.instance.version),
             readiness: readiness.to_owned(),
             is_failing: !self.faults.is_empty(),
             problems: faults.chain(self.remarks.iter().cloned()).collect(),
@@ -209,14 +245,5 @@ fn age(duration: Duration) -> String {
         seconds @ ..120 => format!("{seconds} s"),
         seconds @ 120..7200 => format!("{} min", seconds / 60),
         seconds => format!("{} h", seconds / 3600),
-    }
-}
-
-/// Fits `text` into a sentence.
-pub(super) fn one_line(text: &str) -> String {
-    let line = Vec::from_iter(text.split_whitespace()).join(" ");
-    match line.char_indices().nth(CAUSE_CHARS_MAX) {
-        Some((end, _)) => format!("{}…", &line[..end]),
-        None => line.trim_end_matches('.').to_owned(),
     }
 }

@@ -130,7 +130,7 @@ fn a_crash_is_named_until_the_process_is_back() {
     cluster.pass(11);
     cluster.expect(
         Failing,
-        "ingester-1 cannot be reached (no heartbeat for 31 s), so new lines have fewer replicas, which users do not notice \
+        "ingester-1 cannot be reached (no heartbeat for 31 s), so some lines have fewer replicas, which users do not notice \
          yet; see SkaldIngesterUnhealthy in the runbooks.",
     );
     assert_eq!(cluster.status().processes[0].name, "ingester-1");
@@ -152,6 +152,89 @@ fn a_new_name_replaces_one_process_without_a_wal() {
     cluster.start("querier-8");
     cluster.rings.forget(INGESTER_RING, "ingester-0", cluster.now_ms);
     cluster.expect_ok();
+}
+
+#[test]
+fn a_replaced_process_stays_replaced() {
+    for is_surge in [false, true] {
+        let mut cluster = Cluster::new();
+        if is_surge {
+            cluster.start("querier-7");
+            cluster.pass(30);
+        }
+        cluster.kill("querier-0");
+        cluster.pass(10);
+        if !is_surge {
+            cluster.start("querier-7");
+        }
+        cluster.pass(40);
+        cluster.expect_ok();
+        cluster.stop("querier-7");
+        cluster.pass(1);
+        assert_eq!(cluster.status().state, Ok);
+        cluster.start("querier-7");
+        cluster.expect_ok();
+    }
+}
+
+#[test]
+fn a_process_that_has_closed_its_ports_to_stop_is_no_fault() {
+    let mut cluster = Cluster::new();
+    let running = cluster.running.get_mut("distributor-0").unwrap();
+    (running.records[0].1.token, running.description) = (0, None);
+    cluster.pass(1);
+    cluster.expect(Changing, "Nothing fails so far, but distributor-0 is not ready.");
+}
+
+#[test]
+fn a_crash_loop_is_a_fault_until_the_process_keeps_running() {
+    let mut cluster = Cluster::new();
+    for _ in 0..3 {
+        assert_eq!(cluster.status().state, Ok);
+        cluster.kill("compactor-0");
+        cluster.pass(5);
+        cluster.start("compactor-0");
+    }
+    assert!(cluster.status().verdict.starts_with("compactor-0 cannot stay running (3 crashes within 5 min)"));
+    cluster.pass(60);
+    cluster.expect_ok();
+}
+
+#[test]
+fn symptoms_lead_to_a_process_that_has_just_gone() {
+    let mut cluster = Cluster::new();
+    cluster.kill("query-scheduler-0");
+    cluster.pass(10);
+    cluster.fail(&["query-frontend-0"], Dependency::Schedulers);
+    assert!(
+        cluster
+            .status()
+            .verdict
+            .starts_with("query-scheduler-0 cannot be reached (no heartbeat for 10 s), so queries fail")
+    );
+    cluster.start("query-scheduler-0");
+    cluster.stop("query-scheduler-0");
+    assert!(cluster.status().verdict.starts_with("No process runs the query-scheduler, so queries fail"));
+}
+
+#[test]
+fn unready_processes_take_no_requests() {
+    let mut cluster = Cluster::new();
+    for name in ["distributor-0", "distributor-1"] {
+        cluster.fail(&[name], Dependency::BucketReads);
+        cluster.describe(name).unready = Some("no bucket".to_owned());
+    }
+    assert!(cluster.status().verdict.contains("(why), so pushes fail; "));
+}
+
+#[test]
+fn a_name_stays_one_line_of_text() {
+    let mut cluster = Cluster::new();
+    cluster.running.get_mut("querier-0").unwrap().records[0].1.process.as_mut().unwrap().name =
+        "q\u{1b}[31m\nfine".to_owned();
+    cluster.fail(&["querier-0"], Dependency::Ingesters);
+    cluster.pass(1);
+    assert!(cluster.status().verdict.starts_with("q [31m fine cannot "));
 }
 
 #[test]
@@ -203,7 +286,7 @@ fn an_ingester_that_left_with_everything_flushed_is_missed() {
     cluster.pass(10);
     cluster.expect(
         Failing,
-        "The ring has 2 of the 3 ingesters that common.replication_factor needs since ingester-2 left, so new lines have \
+        "The ring has 2 of the 3 ingesters that common.replication_factor needs since ingester-2 left, so some lines have \
          fewer replicas, which users do not notice yet; see SkaldIngesterUnhealthy in the runbooks.",
     );
     cluster.start("ingester-2");
@@ -241,7 +324,7 @@ fn the_verdict_names_the_cause_and_not_its_consequences() {
     cluster.fail(&["querier-0", "querier-1", "index-gateway-0", "compactor-0"], Dependency::BucketReads);
     cluster.expect(
         Failing,
-        "compactor-0, index-gateway-0, querier-0 and 1 more cannot read the object store (why), so queries of flushed lines \
+        "compactor-0, index-gateway-0, querier-0 and 1 more cannot read the object store (why), so queries \
          fail, compaction waits and new lines stay in the WAL until its disk is full; see SkaldDependencyFails in the runbooks.",
     );
 }
@@ -251,9 +334,10 @@ fn what_users_notice_depends_on_the_peers() {
     for (names, dependency, consequence) in [
         (&["distributor-0"][..], Dependency::Ingesters, "other processes do the work, and users should notice little"),
         (&["distributor-0", "distributor-1"], Dependency::Ingesters, "pushes fail"),
-        (&["ingester-0"], Dependency::WalDisk, "new lines have fewer replicas, which users do not notice yet"),
+        (&["ingester-0"], Dependency::WalDisk, "some lines have fewer replicas, which users do not notice yet"),
         (&["ingester-0", "ingester-2"], Dependency::WalDisk, "pushes can fail"),
         (&["query-frontend-0"], Dependency::Schedulers, "queries fail"),
+        (&["index-gateway-0"], Dependency::BucketReads, "queries of flushed lines fail"),
     ] {
         let mut cluster = Cluster::new();
         cluster.fail(names, dependency);

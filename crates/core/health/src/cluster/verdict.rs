@@ -7,14 +7,17 @@ use skald_ring::State;
 use super::{
     ClusterState, ClusterStatus, Member, Observations, Roles,
     fault::{CAUSES_FIRST, Fault},
-    rows::{Readiness, Row, one_line},
+    one_line,
+    rows::{Readiness, Row},
 };
 use crate::{Dependency, Timing};
 
 /// Number of processes that the sentence names.
 const NAMED_MAX: usize = 3;
 
+const PUSHES_FAIL: &str = "pushes fail";
 const QUERIES_FAIL: &str = "queries fail";
+const OLD_QUERIES_FAIL: &str = "queries of flushed lines fail";
 
 struct Cluster<'a> {
     observations: &'a Observations,
@@ -34,7 +37,9 @@ pub(super) fn of(observations: &Observations, rows: &[Row<'_>], timing: &Timing)
     let members = || observations.members.iter().map(|(member, _)| member);
     // A new process may not have heard of all others yet.
     let is_new = members().any(|it| it.instance.incarnation == Some(observations.own) && it.uptime() <= timing.restart);
-    let recent = members().filter(|member| member.silence <= timing.restart);
+    // Once something fails anyway, a missing role is the likely cause.
+    let has_symptoms = rows.iter().any(|row| !row.faults.is_empty());
+    let recent = members().filter(|member| member.silence <= timing.restart && !has_symptoms);
     let restarting = recent.fold(Roles::default(), |all, member| all | member.roles);
     let overdue = if is_new { Roles::default() } else { Roles(missing.0 & !restarting.0) };
     let ingesters = rows.iter().filter(|row| row.member.roles.overlaps(Roles::INGESTER)).count();
@@ -116,27 +121,40 @@ impl Cluster<'_> {
         let mut texts: Vec<&str> = self.of_ingesters().into_iter().collect();
         let expected = self.rows.iter().fold(self.overdue, |all, row| all | row.member.roles);
         for role in expected.each().filter(|role| *role != Roles::INGESTER) {
-            let mut runners = self.rows.iter().filter(|row| row.member.roles.overlaps(role));
-            if runners.all(|row| is_stopped(row, role)) {
-                texts.push(match role {
-                    Roles::DISTRIBUTOR => "pushes fail",
-                    Roles::COMPACTOR => "compaction waits",
-                    Roles::RULER => "no alert is sent",
-                    Roles::KAFKA => "records wait in Kafka",
-                    _ if fault == Fault::Dependency(Dependency::BucketReads) => "queries of flushed lines fail",
-                    _ => QUERIES_FAIL,
-                });
+            let runners = self.rows.iter().filter(|row| row.member.roles.overlaps(role));
+            if !runners.clone().all(|row| is_stopped(row, role)) {
+                continue;
             }
+            let is_only = |dependencies: &[Dependency]| {
+                let is_listed = |fault: Fault| dependencies.iter().any(|listed| fault == Fault::Dependency(*listed));
+                let has_no_other = |row: &Row<'_>| {
+                    row.faults.iter().all(|(fault, _)| is_listed(*fault) || !fault.stops().overlaps(role))
+                };
+                runners.clone().any(|row| row.readiness == Readiness::Ready && has_no_other(row))
+            };
+            texts.push(match role {
+                Roles::DISTRIBUTOR => PUSHES_FAIL,
+                Roles::COMPACTOR => "compaction waits",
+                Roles::RULER if is_only(&[Dependency::BucketReads]) => "rules that read flushed lines fail",
+                Roles::RULER if is_only(&[Dependency::Receivers, Dependency::Relay]) => "alerts are not delivered",
+                Roles::RULER => "rules are not evaluated",
+                Roles::KAFKA => "records wait in Kafka",
+                _ if is_only(&[Dependency::BucketReads]) => OLD_QUERIES_FAIL,
+                _ => QUERIES_FAIL,
+            });
+        }
+        if texts.contains(&QUERIES_FAIL) {
+            texts.retain(|text| *text != OLD_QUERIES_FAIL);
         }
         let cannot_flush = |row: &Row<'_>| {
             row.member.roles.overlaps(Roles::INGESTER)
                 && row.cause(Fault::Dependency(Dependency::BucketWrites)).is_some()
         };
-        if self.rows.iter().any(cannot_flush) {
+        if self.rows.iter().any(cannot_flush) && !texts.contains(&PUSHES_FAIL) {
             texts.push("new lines stay in the WAL until its disk is full");
         }
         if texts.contains(&"pushes and queries can fail") {
-            texts.retain(|text| !["pushes fail", QUERIES_FAIL].contains(text));
+            texts.retain(|text| ![PUSHES_FAIL, QUERIES_FAIL, OLD_QUERIES_FAIL].contains(text));
         }
         let mut seen = BTreeSet::new();
         texts.retain(|text| seen.insert(*text));
@@ -149,7 +167,7 @@ impl Cluster<'_> {
             Fault::Dependency(Dependency::Clock) => "whatever depends on the current time may be early or late",
             Fault::RejectedFiles => "the last valid version stays in effect",
             _ if has_ingester && fault.stops().overlaps(Roles::INGESTER) => {
-                "new lines have fewer replicas, which users do not notice yet"
+                "some lines have fewer replicas, which users do not notice yet"
             }
             _ => "other processes do the work, and users should notice little",
         }
@@ -180,6 +198,7 @@ impl Cluster<'_> {
             (Readiness::Stopping, "stopping"),
             (Readiness::Stopped, "stopped"),
             (Readiness::Silent, "silent"),
+            (Readiness::NotReady, "not ready"),
         ] {
             let rows: Vec<_> = self.rows.iter().filter(|row| row.readiness == readiness).collect();
             if !rows.is_empty() {
@@ -205,7 +224,9 @@ fn left_ingesters(observations: &Observations) -> impl Iterator<Item = &Member> 
 }
 
 fn is_stopped(row: &Row<'_>, role: Roles) -> bool {
-    row.faults.iter().any(|(fault, _)| fault.stops().overlaps(role))
+    // A load balancer sends no request to an unready process.
+    let gets_no_request = row.readiness == Readiness::NotReady && role.overlaps(Roles::DISTRIBUTOR | Roles::FRONTEND);
+    gets_no_request || row.faults.iter().any(|(fault, _)| fault.stops().overlaps(role))
 }
 
 fn names(rows: &[&Row<'_>]) -> String {
