@@ -6,7 +6,6 @@
 use std::{
     fs,
     os::unix::fs::PermissionsExt,
-    path::PathBuf,
     process::Command,
     time::{Duration, Instant},
 };
@@ -14,7 +13,7 @@ use std::{
 use anyhow::{Context, Result, bail, ensure};
 use rand::prelude::*;
 use serde_json::Value;
-use skald_testkit::{Binaries, Cluster, Load, Service, Topology};
+use skald_testkit::{Binaries, Cluster, Load, Service, Topology, cluster::own_address};
 
 use crate::{TIMEOUT, cluster_of};
 
@@ -35,6 +34,18 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
     long failed = syscall(SYS_clock_gettime, clock, time);
     if (!failed && clock == CLOCK_REALTIME) time->tv_sec -= 12 * 60;
     return (int)failed;
+}
+";
+
+/// A library that moves the listener on `PORT` to `ADDRESS`, which has the effect of a firewall.
+const MOVED_PORT: &str = "#include <arpa/inet.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+int bind(int socket, const struct sockaddr *address, socklen_t size) {
+    if (address->sa_family != AF_INET) return (int)syscall(SYS_bind, socket, address, size);
+    struct sockaddr_in moved = *(const struct sockaddr_in *)address;
+    if (ntohs(moved.sin_port) == PORT) moved.sin_addr.s_addr = inet_addr(\"ADDRESS\");
+    return (int)syscall(SYS_bind, socket, &moved, size);
 }
 ";
 
@@ -119,10 +130,10 @@ impl Drill {
         self.expect_ok().await
     }
 
-    /// Returns a program that runs Skald with [`SLOW_CLOCK`].
-    fn program_with_slow_clock(&self) -> Result<PathBuf> {
-        let [source, library, script] = ["slow.c", "slow.so", "slow"].map(|name| self.cluster.folder().join(name));
-        fs::write(&source, SLOW_CLOCK)?;
+    /// Restarts `name` with a library from the C `code`, and then without it.
+    async fn preload(&mut self, name: &str, code: &str, cause: &str) -> Result<()> {
+        let [source, library, script] = ["fault.c", "fault.so", "faulty"].map(|file| self.cluster.folder().join(file));
+        fs::write(&source, code)?;
         ensure!(Command::new("cc").args(["-shared", "-fPIC", "-o"]).args([&library, &source]).status()?.success());
         let skald = Binaries::locate()?.all_in_one();
         fs::write(
@@ -130,7 +141,16 @@ impl Drill {
             format!("#!/bin/sh\nLD_PRELOAD='{}' exec '{}' \"$@\"\n", library.display(), skald.display()),
         )?;
         fs::set_permissions(&script, fs::Permissions::from_mode(0o755))?;
-        Ok(script)
+        let process = self.cluster.process(name)?;
+        process.stop().await?;
+        process.set_program(script);
+        process.start()?;
+        self.expect(name, cause).await?;
+        let process = self.cluster.process(name)?;
+        process.kill();
+        process.set_program(skald);
+        process.start()?;
+        self.expect_ok().await
     }
 
     /// Returns the exit status and the output of `skaldctl status -o FORMAT`.
@@ -174,22 +194,13 @@ async fn faults_of_processes_are_named() -> Result<()> {
     drill.expect_ok().await?;
 
     // A wrong clock.
-    let (name, program) = (drill.any(&[Service::Distributor, Service::Querier]), drill.program_with_slow_clock()?);
-    let process = drill.cluster.process(&name)?;
-    process.stop().await?;
-    process.set_program(program);
-    process.start()?;
-    drill.expect(&name, "its clock is 12m behind").await?;
-    let process = drill.cluster.process(&name)?;
-    process.kill();
-    process.set_program(Binaries::locate()?.all_in_one());
-    process.start()?;
-    drill.expect_ok().await?;
+    let name = drill.any(&[Service::Distributor, Service::Querier]);
+    drill.preload(&name, SLOW_CLOCK, "its clock is 12m behind").await?;
 
     // A process that gossips, and whose gRPC port others cannot reach.
     let name = drill.any(&[Service::Distributor, Service::Compactor]);
-    let elsewhere = skald_testkit::own_address().to_string();
-    drill.misconfigure(&name, "server.grpc_listen_address", &elsewhere, "gRPC port").await?;
+    let code = MOVED_PORT.replace("PORT", &drill.cluster.grpc_port().to_string());
+    drill.preload(&name, &code.replace("ADDRESS", &own_address().to_string()), "gRPC port").await?;
 
     // A role without a process.
     drill.cluster.process("compactor-0")?.stop().await?;
