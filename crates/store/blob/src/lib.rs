@@ -33,6 +33,7 @@ mod s3;
 mod store;
 mod transport;
 mod upload;
+mod xml_error;
 
 pub use azure::{AzureConfig, AzureLogin, AzureStore};
 pub use config::{StoreConfig, open, open_paced};

@@ -15,9 +15,9 @@ use object_store::{
 };
 
 use crate::error::{NO_WRITE_QUORUM, no_write_quorum};
-use crate::s3::write::error_text;
 use crate::transport::{CONNECT_TIMEOUT, chain_text, connection_error};
 use crate::upload::{self, Mode};
+use crate::xml_error::error_text;
 use crate::{Attempt, BlobError, BlobMeta, Pacer, Progress, check_key};
 
 /// Time for fetching credentials, with a few quick retries.

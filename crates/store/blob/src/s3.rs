@@ -8,7 +8,7 @@ mod config;
 mod credentials;
 mod options;
 mod profile;
-pub(crate) mod write;
+mod write;
 
 use std::ops::Range;
 use std::path::Path;

@@ -10,7 +10,8 @@ use super::S3Checksum;
 use super::options::STORAGE_CLASS;
 use crate::error::{NO_WRITE_QUORUM, no_write_quorum};
 use crate::store::check_size;
-use crate::upload::{self, Body, ERROR_TEXT_BYTES_MAX, Mode};
+use crate::upload::{self, Body, Mode};
+use crate::xml_error::error_text;
 use crate::{BlobError, Pacer, check_key, remote};
 
 /// The bytes of a key that a signed URL encodes.
@@ -112,27 +113,6 @@ fn write_error(key: &str, status: StatusCode, text: &str) -> BlobError {
         408 | 409 | 500.. => BlobError::Ambiguous { key, reason },
         _ => BlobError::Other { key, reason },
     }
-}
-
-/// The readable part of an XML error: its code and message, and any text after the document.
-pub(crate) fn error_text(text: &str) -> String {
-    let mut message = match (element_text(text, "Code"), element_text(text, "Message")) {
-        (Some(code), Some(message)) => format!("{code}: {message}"),
-        (Some(code), None) => code.to_owned(),
-        _ => text.trim().to_owned(),
-    };
-    if let Some((_, after)) = text.rsplit_once("</Error>") {
-        message.push_str(after.trim_end());
-    }
-    let end = (0..=message.len().min(ERROR_TEXT_BYTES_MAX)).rev().find(|&end| message.is_char_boundary(end));
-    message.truncate(end.unwrap_or(0));
-    message
-}
-
-/// Trimmed text of the first element `tag` in `xml`.
-fn element_text<'a>(xml: &'a str, tag: &str) -> Option<&'a str> {
-    let (_, rest) = xml.split_once(&format!("<{tag}>"))?;
-    rest.split_once('<').map(|(text, _)| text.trim())
 }
 
 #[cfg(test)]

@@ -186,7 +186,7 @@ async fn a_commit_after_a_long_pause_is_not_trusted() {
     world.destination.monotonic =
         MonotonicClock::new(move || Duration::from_secs(clock.load(Ordering::Relaxed) * 3600));
     let outcome = before_second_root(&world, async || hours.store(3, Ordering::Relaxed)).await;
-    assert!(outcome.notices[0].contains("paused") && outcome.lines.present > 0, "{outcome:?}");
+    assert!(outcome.notices[0].contains("took too long to be confirmed") && outcome.lines.present > 0, "{outcome:?}");
     assert_eq!(world.skald.rows().await.len(), world.expected.len());
 }
 
