@@ -310,6 +310,20 @@ fn connections_end_before_their_pod() -> Result<()> {
 }
 
 #[test]
+fn the_status_page_reaches_unready_pods() -> Result<()> {
+    for (mode, name) in [("microservices", "skald-query-frontend-status"), ("single", "skald-status")] {
+        let all = render(&["--set", &format!("mode={mode}")])?;
+        let spec = &find(&all, "Service", name)?.0["spec"];
+        // nginx would resolve a headless Service only once.
+        ensure!(spec["publishNotReadyAddresses"] == true && spec["clusterIP"].is_null(), "{spec}");
+        let config = find(&all, "ConfigMap", "skald-gateway")?.text("/data/nginx.conf");
+        let location = config.split("location = ").find(|block| block.starts_with("/status ")).context("no /status")?;
+        ensure!(location.contains(&format!("proxy_pass http://{name};")), "{location}");
+    }
+    Ok(())
+}
+
+#[test]
 fn the_gateway_grows_with_the_size() -> Result<()> {
     let mut replicas = Vec::new();
     for (_, all) in cases()?.iter().filter(|(name, _)| name.starts_with("production")) {

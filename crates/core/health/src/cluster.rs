@@ -13,8 +13,8 @@ mod verdict;
 use serde::{Deserialize, Serialize};
 use skald_ring::{Incarnation, RingConfig};
 
-pub use self::members::{Member, Roles};
-use crate::Timing;
+pub use self::members::Member;
+use crate::{Timing, roles::Roles};
 
 /// What a process says about itself.
 #[derive(Clone, Debug, Default)]

@@ -19,16 +19,18 @@ mod dependency;
 mod process;
 mod replicas;
 mod report;
+mod roles;
 mod status;
 #[cfg(test)]
 mod tests;
 mod timing;
 
 pub use clocks::{ClockFault, ClockSpread, Clocks};
-pub use cluster::{ClusterState, ClusterStatus, Description, Member, Observations, ProcessStatus, Roles};
+pub use cluster::{ClusterState, ClusterStatus, Description, Member, Observations, ProcessStatus};
 pub use dependency::{Dependency, Work};
 pub use process::ProcessHealth;
 pub use replicas::Replicas;
 pub use report::{ProcessIdentity, Report};
+pub use roles::Roles;
 pub use status::Status;
 pub use timing::Timing;

@@ -5,8 +5,8 @@
 use skald_ring::{HEALTH_RING, Incarnation, Instance, PROTOCOL, Process, Rings, State};
 
 use crate::{
-    Roles,
     dependency::{Dependencies, Dependency, WORK_BITS},
+    roles::Roles,
     timing::Timing,
 };
 

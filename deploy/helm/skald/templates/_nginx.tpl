@@ -65,6 +65,7 @@ http {
     {{- range until 3 }}
     server {{ $c.name }}-status.{{ $root.Release.Namespace }}.svc:3100 max_fails=0;
     {{- end }}
+    {{- include "skald.nginxKeepalive" $root | nindent 4 }}
   }
   {{- end }}
   {{- end }}

@@ -1,87 +1,15 @@
 //! The processes that the rings know. A process has a health report, and a record in the ring of some of its roles. Either
 //! may be missing: an ingester that replays its WAL reports nothing yet, and a report of version 1.4 has no name.
 
-use std::{
-    collections::BTreeMap,
-    ops::{BitAnd, BitOr},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use skald_ring::{
-    COMPACTOR_RING, DISTRIBUTOR_RING, HEALTH_RING, INDEX_GATEWAY_RING, INGESTER_RING, Incarnation, Instance,
-    RULER_RING, Record, Rings, SCHEDULER_RING, State,
-};
+use skald_ring::{HEALTH_RING, INGESTER_RING, Incarnation, Instance, Record, Rings, State};
 
 use super::one_line;
-use crate::{Report, Timing, Work};
-
-/// A set of roles. The bits travel in health reports, and never change.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Roles(pub(crate) u32);
-
-/// The name of each role and its ring, in the order of the bits.
-const ROLES: [(&str, Option<&str>); 9] = [
-    ("distributor", Some(DISTRIBUTOR_RING)),
-    ("ingester", Some(INGESTER_RING)),
-    ("querier", None),
-    ("query-frontend", None),
-    ("query-scheduler", Some(SCHEDULER_RING)),
-    ("index-gateway", Some(INDEX_GATEWAY_RING)),
-    ("compactor", Some(COMPACTOR_RING)),
-    ("ruler", Some(RULER_RING)),
-    ("kafka", None),
-];
-
-impl Roles {
-    pub(super) const DISTRIBUTOR: Self = Self(1);
-    pub(super) const INGESTER: Self = Self(1 << 1);
-    pub(super) const QUERIER: Self = Self(1 << 2);
-    pub(super) const FRONTEND: Self = Self(1 << 3);
-    pub(super) const GATEWAY: Self = Self(1 << 5);
-    pub(super) const COMPACTOR: Self = Self(1 << 6);
-    pub(super) const RULER: Self = Self(1 << 7);
-    pub(super) const KAFKA: Self = Self(1 << 8);
-    /// The roles of `-target=all`.
-    pub(super) const ALL: Self = Self(Self::KAFKA.0 - 1);
-    /// Rulers and consumers of Kafka are optional.
-    pub(super) const REQUIRED: Self = Self(Self::RULER.0 - 1);
-
-    /// The roles with these names, as in `-target`.
-    pub fn named<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
-        let bits = names.into_iter().filter_map(|name| ROLES.iter().position(|(role, _)| *role == name));
-        Self(bits.fold(0, |all, bit| all | 1 << bit))
-    }
-
-    /// The names of the roles.
-    pub fn names(self) -> impl Iterator<Item = &'static str> {
-        self.each().map(|role| ROLES[role.0.trailing_zeros() as usize].0)
-    }
-
-    pub(super) fn each(self) -> impl Iterator<Item = Self> {
-        (0..ROLES.len()).map(|bit| Self(1 << bit)).filter(move |role| self.overlaps(*role))
-    }
-
-    pub(super) const fn overlaps(self, other: Self) -> bool {
-        self.0 & other.0 != 0
-    }
-}
-
-impl BitOr for Roles {
-    type Output = Self;
-
-    fn bitor(self, other: Self) -> Self {
-        Self(self.0 | other.0)
-    }
-}
-
-impl BitAnd for Roles {
-    type Output = Self;
-
-    fn bitand(self, other: Self) -> Self {
-        Self(self.0 & other.0)
-    }
-}
+use crate::{
+    Report, Timing, Work,
+    roles::{ROLES, Roles},
+};
 
 /// One run of a process.
 #[derive(Clone, Debug)]
