@@ -112,7 +112,9 @@ async fn no_user_sees_the_lines_of_another_tenant_or_the_history_of_another_user
     browser.shows(".panel", "No searches yet").await?;
 
     std::fs::write(&file, "users: [{name")?;
-    browser.until("fetch('status').then((it) => it.text()).then((text) => text.includes('auth.users_file. '))").await?;
+    browser
+        .until("fetch('status').then((it) => it.text()).then((text) => text.includes('(auth.users_file; '))")
+        .await?;
     browser.open(&format!("{}/ring", server.url())).await?;
     browser.click("summary", "Forget").await?;
     browser.shows("details", "Do so only if it will not return").await

@@ -196,7 +196,8 @@ fn both_gateways_route_alike() -> Result<()> {
     let routes = |nginx: &str| -> BTreeMap<String, String> {
         let route = |block: &str| {
             let upstream = block.split_once("proxy_pass http://")?.1.split_once(';')?.0;
-            let role = upstream.trim_start_matches("skald-").trim_end_matches("-1");
+            // Compose knows no readiness, and so needs no Service for the status page.
+            let role = upstream.trim_start_matches("skald-").trim_end_matches("-1").trim_end_matches("-status");
             Some((block.split_once(" {")?.0.to_owned(), role.to_owned()))
         };
         nginx.split("location ").skip(1).filter_map(route).collect()
