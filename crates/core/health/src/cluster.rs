@@ -16,7 +16,7 @@ use skald_ring::{Incarnation, RingConfig};
 pub use self::members::Member;
 use crate::{Timing, roles::Roles};
 
-/// What a process says about itself.
+/// A process's description of its own health.
 #[derive(Clone, Debug, Default)]
 pub struct Description {
     /// The text of `/ready`, unless the process is ready.
@@ -44,7 +44,7 @@ pub struct Observations {
     pub zone_problem: Option<String>,
 }
 
-/// Whether the cluster needs an operator.
+/// The overall state of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ClusterState {

@@ -27,7 +27,7 @@ pub struct Report {
     pub(crate) suspected: Dependencies,
 }
 
-/// What a report says about its process, so that people can tell which one it is, and peers can ask it for causes.
+/// The identity of the process behind a report, so that people can tell which one it is, and peers can ask it for causes.
 #[derive(Clone, Debug, Default)]
 pub struct ProcessIdentity {
     /// Its id in the rings of its roles.

@@ -37,7 +37,7 @@ pub struct Membership {
     pub ring: RingConfig,
     /// This run of the process.
     pub incarnation: Incarnation,
-    /// What its reports say about it.
+    /// Its identity in its reports.
     pub identity: ProcessIdentity,
     /// Clients for probes, which raise no suspicions.
     pub ingesters: ClientFactory<dyn IngesterApi>,

@@ -74,7 +74,7 @@ impl Shared {
         tokio::spawn(lifecycle.shutdown_token().run_until_cancelled_owned(ticks));
     }
 
-    /// What the health reports of this process say about it.
+    /// The identity of this process in its health reports.
     pub(crate) fn process_identity(&self) -> ProcessIdentity {
         ProcessIdentity {
             name: self.identity.id.clone(),

@@ -48,7 +48,7 @@ impl Fault {
         CAUSES_FIRST.iter().position(|fault| *fault == self).unwrap_or(CAUSES_FIRST.len())
     }
 
-    /// What is wrong. The text follows the names of one or more processes.
+    /// The name of the fault in a sentence. The text follows the names of one or more processes.
     pub(super) const fn predicate(self) -> &'static str {
         match self {
             Self::Unreachable => "cannot be reached",

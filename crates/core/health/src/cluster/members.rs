@@ -50,18 +50,18 @@ impl Member {
         others.chain([own]).collect()
     }
 
-    /// Whether a call may bring its description.
+    /// Returns true if the process has not left, and its address is known.
     pub fn can_be_asked(&self) -> bool {
         !self.has_left && !self.instance.addr.is_empty()
     }
 
-    /// Whether its last report is recent, and says that it is ready and can answer.
+    /// Returns true if the last report is recent, shows a ready process, and is of a version that answers.
     pub fn should_answer(&self, timing: &Timing) -> bool {
         let is_ready = self.report.is_some_and(|report| report.is_ready);
         is_ready && !self.has_left && self.instance.process.is_some() && self.silence <= timing.heard
     }
 
-    /// Whether a heartbeat has arrived within `time`.
+    /// Returns true if a heartbeat has arrived within `time`.
     pub fn was_heard_within(&self, time: Duration) -> bool {
         self.silence <= time
     }

@@ -61,8 +61,8 @@ pub(super) fn of<'a>(observations: &'a Observations, timing: &Timing) -> Vec<Row
     rows
 }
 
-/// Whether `later` is another run of the process `earlier`. Its clock may have been corrected in between, so the run that
-/// was heard last is the later one.
+/// Returns true if `later` is another run of the process `earlier`. The clock may have been corrected in between, so the
+/// run that was heard last is the later one.
 fn succeeds(later: &Member, earlier: &Member) -> bool {
     later.name.is_some()
         && later.name == earlier.name
