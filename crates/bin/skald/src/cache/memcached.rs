@@ -70,7 +70,7 @@ pub(super) fn start(
                 caches.push(Arc::new(SelectiveCache::new(cache, selections[position])));
             }
             Err(error) => {
-                tracing::error!(error, "cannot set up TLS for memcached");
+                tracing::error!(error, "cannot set up TLS for memcached; queries are slower without that cache");
                 lifecycle.add_dependency(block, move || Err(error.clone()));
             }
         }

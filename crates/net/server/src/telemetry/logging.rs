@@ -87,7 +87,7 @@ pub fn init(config: &Config) -> Result<LogHandle, LogError> {
     let registry = tracing_subscriber::registry().with(filter).with(lines).with(export);
     registry.try_init().map_err(|_| LogError::AlreadyStarted)?;
     for warning in warnings {
-        tracing::warn!(%warning, "problem with the export of traces");
+        tracing::warn!(%warning, "a setting for the export of traces is not applied; check the OTEL_ variables");
     }
     Ok(LogHandle { level: Arc::new(Mutex::new(level)), filter: Some(handle), traces })
 }
