@@ -15,7 +15,7 @@ pub enum ErrorCode {
     QueryLimit,
     /// A query has exceeded `query_timeout`.
     Timeout,
-    /// A query has not begun within half of `query_timeout`, because the queriers are busy.
+    /// A query still waits for its turn after half of `query_timeout`, because the queriers are busy.
     Overloaded,
     /// A querier or its scheduler is too old for a kind of task.
     UnknownTask,

@@ -110,6 +110,12 @@ impl Workers {
         Self { jobs, ..self.clone() }
     }
 
+    /// Pauses or resumes the jobs of a task. A running job pauses at the end of its time slice, and keeps its thread.
+    /// Even a cancelled job ends only once it is resumed.
+    pub fn set_paused(&self, jobs: &Jobs, is_paused: bool) {
+        self.pool.set_paused(jobs, is_paused);
+    }
+
     /// Announces that a push uses a core outside the pool.
     pub fn begin_push(&self) -> PushGuard {
         self.pool.begin_push()
@@ -210,7 +216,8 @@ impl TimeSlice {
     /// # Errors
     /// If the work has been cancelled.
     pub fn check(&self) -> Result<(), Cancelled> {
-        if self.resumed_at.get().elapsed() >= TIME_SLICE {
+        // After `PAUSE_MAX` the job has gone on without a permit. Here it holds no lock, and can wait for one.
+        if self.resumed_at.get().elapsed() >= TIME_SLICE || self.permit.borrow().is_none() {
             self.yield_permit(false, Duration::MAX);
         }
         if self.cancelled.load(Relaxed) { Err(Cancelled) } else { Ok(()) }

@@ -108,7 +108,7 @@ async fn session(
     send(&sender, ready(executor, slots, health)).await;
     let mut incoming = scheduler.work(ReceiverStream::new(receiver).boxed()).await?;
     let mut tasks = FuturesUnordered::new();
-    let mut running = RunningTasks::default();
+    let mut running = RunningTasks::new(executor.workers.clone(), admission_permits(executor, slots));
     let mut samples = tokio::time::interval(SAMPLE_PERIOD);
     samples.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut leaving = false;
@@ -127,21 +127,22 @@ async fn session(
                     }
                     Some(scheduler_message::Message::Cancel(cancel)) => {
                         // The slot is free immediately. The aborted task is joined below.
-                        if let Some(task) = running.remove(cancel.id) {
-                            task.abort();
-                            let done = pb::TaskDone { id: cancel.id, outcome: Some(pb::TaskOutcome::default()) };
+                        if let Some(cpu_ns) = running.remove(cancel.id) {
+                            let done = pb::TaskDone { id: cancel.id, outcome: Some(Default::default()), cpu_ns };
                             send(&sender, worker_message::Message::Done(done)).await;
                         }
                     }
+                    Some(scheduler_message::Message::Paused(paused)) => running.pause(paused.ids),
                     None => {}
                 }
             }
             Some(done) = tasks.next() => {
                 // An aborted task was reported when it was cancelled.
                 if let Ok((id, outcome)) = done
-                    && running.remove(id).is_some()
+                    && let Some(cpu_ns) = running.remove(id)
                 {
-                    send(&sender, worker_message::Message::Done(pb::TaskDone { id, outcome: Some(outcome) })).await;
+                    let done = pb::TaskDone { id, outcome: Some(outcome), cpu_ns };
+                    send(&sender, worker_message::Message::Done(done)).await;
                 }
             }
             _ = samples.tick(), if !running.is_empty() => {
@@ -178,9 +179,12 @@ async fn send(sender: &mpsc::Sender<Result<pb::WorkerMessage, RpcError>>, messag
 /// Announces how many tasks the querier takes at a time, and its health.
 fn ready(executor: &Executor, slots: u32, health: Health) -> worker_message::Message {
     let is_well = (health != Health::Unknown).then_some(health == Health::Well);
-    let admission_permits =
-        states::admission_permits(slots, &executor.memory, executor.fetcher.thresholds.read_ahead_bytes);
+    let admission_permits = admission_permits(executor, slots);
     worker_message::Message::Ready(pb::WorkerReady { querier: executor.id.clone(), slots, admission_permits, is_well })
+}
+
+fn admission_permits(executor: &Executor, slots: u32) -> u32 {
+    states::admission_permits(slots, &executor.memory, executor.fetcher.thresholds.read_ahead_bytes)
 }
 
 /// Returns the jobs of a task, and the future that runs it.

@@ -25,7 +25,6 @@ pub(crate) struct Metrics {
     pub(crate) queriers: Gauge,
     pub(crate) ejected: Gauge,
     pub(crate) requeued: Counter,
-    pub(crate) preempted: Counter,
 }
 
 impl Metrics {
@@ -38,8 +37,7 @@ impl Metrics {
         Self {
             ejected,
             queue_length: registry.metric("queue_length", "Tasks waiting"),
-            discarded: registry.metric("discarded_requests", "Queries refused because they had not begun after half their timeout, and tasks refused by a full queue"),
-            preempted: registry.metric("displaced_tasks", "Long tasks queued again to make room for a new query"),
+            discarded: registry.metric("discarded_requests", "Queries rejected because they still waited after half their timeout, and tasks rejected by a full queue"),
             inflight: registry.metric(
                 "inflight_requests",
                 "Tasks waiting or at a querier. A second series has the 0.75 quantile of the last minute",

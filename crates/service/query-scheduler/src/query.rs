@@ -1,23 +1,21 @@
 //! The state that the tasks of one query share. Pure.
 
-use std::{
-    ops::Deref,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU32, Ordering::Relaxed},
-    },
-};
+use std::time::Duration;
 
 use skald_pace::Caller;
 use skald_wire::pb;
+use tokio::time::Instant;
 
 use crate::queue::Owner;
+
+/// The CPU time from which a query is large. Queriers report at this interval, so a finer limit would have no effect.
+pub(crate) const LARGE_FROM: Duration = Duration::from_millis(50);
 
 /// The identity of a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum QueryId {
     Ticket(u64),
-    /// Tasks without a ticket take no place, and wait for none.
+    /// The tasks of rules, and of checks before a query, have no ticket.
     Request(Caller),
 }
 
@@ -30,153 +28,85 @@ impl QueryId {
     }
 }
 
-/// A query, for as long as the scheduler has a task of it or expects one. The scheduler's lock guards the fields.
+/// The phase of a query.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Phase {
+    /// In the first half of its timeout, the query can be paused.
+    Pausable,
+    /// The query was running at half its timeout, and runs to its end.
+    Admitted,
+    /// The query was waiting at half its timeout.
+    Rejected,
+    /// A rule, a check or a started export. The query is never paused, and makes no other query pause.
+    Exempt,
+}
+
+/// A position in a round robin. Lower positions go first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Position {
+    /// The number of its owner's queries that are ahead of the query.
+    pub(crate) round: u32,
+    pub(crate) since: Instant,
+}
+
+/// A query, while the scheduler has a task of the query or expects one.
 #[derive(Debug)]
 pub(crate) struct Query {
-    pub(crate) id: QueryId,
-    /// The owner of its first task.
-    pub(crate) owner: Owner,
-    tasks: AtomicU32,
-    running: AtomicU32,
-    /// Running tasks that wait for the bucket or for another process.
-    idle: AtomicU32,
-    has_begun: AtomicBool,
-    has_run: AtomicBool,
-    was_preempted: AtomicBool,
-    was_refused: AtomicBool,
-    // The latest decision of `crate::places`.
-    may_begin: AtomicBool,
-    may_try: AtomicBool,
-    may_preempt: AtomicBool,
+    /// See [`Owner::hashes`].
+    pub(crate) owners: [u64; 2],
+    /// Its positions among the users of its tenant, and among the tenants.
+    pub(crate) positions: [Position; 2],
+    /// The number of its first task, which orders queries by age.
+    pub(crate) number: u64,
+    pub(crate) arrived_at: Instant,
+    pub(crate) timeout: Duration,
+    pub(crate) phase: Phase,
+    pub(crate) cpu_time: Duration,
+    /// Whether the query has used [`LARGE_FROM`], or a querier has found a task too large to run whole.
+    pub(crate) is_large: bool,
+    pub(crate) has_started: bool,
+    /// Its queued and running tasks.
+    pub(crate) tasks: u32,
+    /// Its tasks at queriers.
+    pub(crate) running: u32,
+    /// Those of its running tasks that wait for the bucket or for another process.
+    pub(crate) blocked: u32,
+    pub(crate) last_task_ended_at: Instant,
+    /// Whether the query is among the few that run whatever CPU time they have used.
+    pub(crate) has_turn: bool,
+    /// The number of tasks that the query may have at queriers. With 0 the query is paused.
+    pub(crate) running_max: u32,
 }
 
 impl Query {
-    pub(crate) fn new(id: QueryId, owner: Owner) -> Self {
+    pub(crate) fn new(number: u64, request: &pb::ExecuteRequest, owner: &Owner, now: Instant) -> Self {
+        let has_ticket = matches!(QueryId::of(request, owner), QueryId::Ticket(_));
         Self {
-            id,
-            owner,
-            tasks: 0.into(),
-            running: 0.into(),
-            idle: 0.into(),
-            has_begun: matches!(id, QueryId::Request(_)).into(),
-            has_run: false.into(),
-            was_preempted: false.into(),
-            was_refused: false.into(),
-            may_begin: false.into(),
-            may_try: false.into(),
-            may_preempt: false.into(),
+            owners: owner.hashes(),
+            positions: [Position { round: 0, since: now }; 2],
+            number,
+            arrived_at: now,
+            timeout: Duration::from_millis(request.timeout_ms),
+            phase: if has_ticket { Phase::Pausable } else { Phase::Exempt },
+            cpu_time: Duration::ZERO,
+            is_large: false,
+            has_started: false,
+            tasks: 0,
+            running: 0,
+            blocked: 0,
+            last_task_ended_at: now,
+            has_turn: false,
+            running_max: 0,
         }
     }
 
-    /// Number of its tasks at queriers.
-    pub(crate) fn running(&self) -> u32 {
-        self.running.load(Relaxed)
+    pub(crate) fn charge(&mut self, cpu_time: Duration) {
+        self.cpu_time += cpu_time;
+        self.is_large |= self.cpu_time >= LARGE_FROM;
     }
 
-    /// Number of its other tasks.
-    pub(crate) fn queued(&self) -> u32 {
-        self.tasks.load(Relaxed).saturating_sub(self.running())
-    }
-
-    pub(crate) fn has_begun(&self) -> bool {
-        self.has_begun.load(Relaxed)
-    }
-
-    pub(crate) fn begin(&self) {
-        self.has_begun.store(true, Relaxed);
-    }
-
-    /// True if it has begun, and does not just wait for the bucket.
-    pub(crate) fn holds_place(&self) -> bool {
-        self.has_begun() && (self.running() == 0 || self.running() > self.idle.load(Relaxed))
-    }
-
-    /// True if it has run a preemptible task, and still waits to begin.
-    pub(crate) fn is_on_trial(&self) -> bool {
-        self.has_run.load(Relaxed) && !self.has_begun()
-    }
-
-    /// Sets whether it may begin, run a task on the chance that it is small, and stop another task for that.
-    pub(crate) fn allow(&self, may_begin: bool, may_try: bool, may_preempt: bool) {
-        self.may_begin.store(may_begin, Relaxed);
-        self.may_try.store(may_try, Relaxed);
-        self.may_preempt.store(may_preempt, Relaxed);
-    }
-
-    /// True if its tasks may take CPU slots.
-    pub(crate) fn is_admitted(&self) -> bool {
-        self.has_begun() || self.may_begin.load(Relaxed)
-    }
-
-    /// True if it may start a preemptible task: it makes no progress, and may be small.
-    pub(crate) fn may_start_preemptible(&self) -> bool {
-        self.running() == 0 && !self.was_preempted.load(Relaxed) && (self.is_admitted() || self.may_try.load(Relaxed))
-    }
-
-    /// True if another task may be stopped for its preemptible one.
-    pub(crate) fn may_preempt(&self) -> bool {
-        self.may_preempt.load(Relaxed) && self.may_start_preemptible()
-    }
-
-    pub(crate) fn note_preempted(&self) {
-        self.was_preempted.store(true, Relaxed);
-    }
-
-    /// Returns whether this is the first refusal of one of its tasks.
-    pub(crate) fn note_refused(&self) -> bool {
-        !self.was_refused.swap(true, Relaxed)
-    }
-
-    pub(crate) fn add_task(self: &Arc<Self>) -> TaskGuard {
-        self.tasks.fetch_add(1, Relaxed);
-        TaskGuard(self.clone())
-    }
-
-    /// Counts one of its tasks as running. The query thereby begins, if it may.
-    pub(crate) fn start_task(self: &Arc<Self>) -> RunningGuard {
-        if self.is_admitted() {
-            self.begin();
-        }
-        self.has_run.store(true, Relaxed);
-        self.running.fetch_add(1, Relaxed);
-        RunningGuard { query: self.clone(), is_idle: false }
-    }
-}
-
-/// Counts a task of a query, until it is dropped.
-#[derive(Debug)]
-pub(crate) struct TaskGuard(Arc<Query>);
-
-impl Deref for TaskGuard {
-    type Target = Arc<Query>;
-
-    fn deref(&self) -> &Arc<Query> {
-        &self.0
-    }
-}
-
-impl Drop for TaskGuard {
-    fn drop(&mut self) {
-        self.0.tasks.fetch_sub(1, Relaxed);
-    }
-}
-
-/// Counts a task as running, until it is dropped.
-pub(crate) struct RunningGuard {
-    query: Arc<Query>,
-    is_idle: bool,
-}
-
-impl RunningGuard {
-    pub(crate) fn set_idle(&mut self, is_idle: bool) {
-        self.query.idle.fetch_add(is_idle.into(), Relaxed);
-        self.query.idle.fetch_sub(std::mem::replace(&mut self.is_idle, is_idle).into(), Relaxed);
-    }
-}
-
-impl Drop for RunningGuard {
-    fn drop(&mut self) {
-        self.set_idle(false);
-        self.query.running.fetch_sub(1, Relaxed);
+    /// The number of CPU slots that the query could use. If all its running tasks are blocked, further tasks would be too.
+    pub(crate) fn demand(&self) -> u32 {
+        if self.running > 0 && self.blocked == self.running { 0 } else { self.tasks - self.blocked }
     }
 }

@@ -1,9 +1,10 @@
-//! The queued tasks. The queue is fair to tenants by the time that they have used, and to the actors within each.
+//! The queued tasks. The queue is fair to tenants by the CPU time that they have used, and to the actors within each.
 
 use std::{sync::Arc, time::Duration};
 
 use skald_pace::{Class, FairQueue, Order};
 use skald_wire::pb;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// The lead in time that the queue remembers.
 const LEAD_MAX: Duration = Duration::from_secs(60);
@@ -32,9 +33,10 @@ impl Owner {
         Self { class, tenant: request.tenant.as_str().into(), actors: std::array::from_fn(actor) }
     }
 
-    /// The tenant and the login.
-    pub(crate) fn user(&self) -> (&str, &str) {
-        (&self.tenant, &self.actors[0])
+    /// Hashes of the user and of the tenant. Actors do not count, because a client can invent them.
+    pub(crate) fn hashes(&self) -> [u64; 2] {
+        let tenant = xxh3_64(self.tenant.as_bytes());
+        [xxh3_64_with_seed(self.actors[0].as_bytes(), tenant), tenant]
     }
 
     fn path(&self) -> [Level; 6] {
@@ -93,7 +95,7 @@ impl<T> TaskQueue<T> {
         self.tasks.find(order, may_go, ready)
     }
 
-    /// Records that a task has held a CPU slot for this `time`.
+    /// Records that a task has used this CPU `time`.
     pub(crate) fn charge(&mut self, owner: &Owner, time: Duration) {
         self.tasks.charge(&owner.path(), time.as_micros() as u64);
     }

@@ -6,7 +6,7 @@
 
 mod dispatch;
 mod probes;
-mod refusal;
+mod rejection;
 #[cfg(test)]
 mod tests;
 
@@ -24,33 +24,27 @@ use tokio::{
 };
 
 use crate::{
-    capacity::{Capacity, SLOTS_MAX},
+    capacity::{AdmittedTask, Capacity, SLOTS_MAX},
     metrics::{Metrics, user},
-    places::Queries,
-    query::{RunningGuard, TaskGuard},
+    query::{Phase, Query, QueryId},
     queue::{Owner, TaskQueue},
+    turns::Queries,
 };
 
 /// Number of lost queriers after which a task fails. A task that crashes queriers must not crash them all.
 pub(crate) const ATTEMPTS_MAX: u32 = 3;
 
-/// Capacity of the channel to a querier: one start and one cancellation for each admission permit and each preemptible
-/// task, of both classes, and a probe.
-pub(crate) const MESSAGES_MAX: usize = 8 * SLOTS_MAX as usize + 1;
+/// Capacity of the channel to a querier. It holds a start and a cancellation for each permit of both classes, twice over.
+pub(crate) const MESSAGES_MAX: usize = 8 * SLOTS_MAX as usize;
 
 pub(crate) type Response = Result<pb::TaskOutcome, RpcError>;
-
-/// Returns whether the querier has left a task to its frontend to divide.
-pub(crate) fn is_too_large(done: &pb::TaskDone) -> bool {
-    matches!(done.outcome, Some(pb::TaskOutcome { outcome: Some(pb::task_outcome::Outcome::Shards(_)), .. }))
-}
 
 /// A queued or running task.
 #[derive(Debug)]
 struct Task {
     request: pb::ExecuteRequest,
     owner: Owner,
-    query: TaskGuard,
+    query: QueryId,
     response: oneshot::Sender<Response>,
     queued_at: Instant,
     deadline: Option<Instant>,
@@ -63,7 +57,6 @@ struct Running {
     worker: u64,
     since: Instant,
     task: Task,
-    counted: RunningGuard,
 }
 
 struct Worker {
@@ -80,6 +73,15 @@ struct Worker {
 impl Worker {
     fn is_serving(&self) -> bool {
         self.capacity.slots() > 0 && !self.messages.is_closed()
+    }
+}
+
+/// Charges the CPU time that `task` has used since its last report to its owners and to its query.
+fn charge(queue: &mut TaskQueue<Task>, queries: &mut Queries, task: &mut AdmittedTask, total_ns: u64) {
+    let cpu_time = task.count_cpu(total_ns);
+    queue.charge(&task.owner, cpu_time);
+    if let Some(query) = queries.get_mut(&task.query) {
+        query.charge(cpu_time);
     }
 }
 
@@ -137,27 +139,34 @@ impl State {
         let deadline = (request.timeout_ms > 0).then(|| now + Duration::from_millis(request.timeout_ms));
         self.last_number += 1;
         let number = self.last_number;
-        let query = self.queries.add_task(&request, &owner);
-        // A search of the queue for each task of a crowd would take quadratic time.
-        let waits_behind_another = !query.has_begun() && query.queued() > 1;
-        self.enqueue(number, Task { request, owner, query, response, queued_at: now, deadline, lost: 0 });
-        if !waits_behind_another {
+        let id = QueryId::of(&request, &owner);
+        let query = self.queries.entry(id).or_insert_with(|| Query::new(number, &request, &owner, now));
+        // A search of the queue for each task of an overload would take quadratic time.
+        let mut is_paused = query.tasks > 0 && query.running_max == 0;
+        query.tasks += 1;
+        if request.ticket.is_some_and(|ticket| ticket.has_begun) && query.phase != Phase::Admitted {
+            (query.phase, is_paused) = (Phase::Exempt, false);
+        }
+        self.enqueue(number, Task { request, owner, query: id, response, queued_at: now, deadline, lost: 0 });
+        if !is_paused {
             self.dispatch(now);
         }
         Ok(number)
     }
 
-    /// Cancels a task whose caller has stopped waiting.
-    pub(crate) fn cancel(&mut self, tenant: &str, number: u64, now: Instant) {
-        if let Some(running) = self.running.remove(&number) {
-            self.send_cancel(running.worker, number);
-        }
-        let frees_place =
-            self.take_queued(number).is_some_and(|task| task.query.has_begun() && task.query.queued() == 1);
-        if frees_place {
+    /// Ends a task before its querier has finished it, unless the task has ended already.
+    pub(crate) fn withdraw(&mut self, number: u64, response: Response, now: Instant) {
+        if let Some(Running { worker, task, .. }) = self.running.remove(&number) {
+            self.send_cancel(worker, number);
+            self.end(task, response, now);
             self.dispatch(now);
+        } else if let Some(task) = self.queue.remove(number).or_else(|| self.retries.remove(&number)) {
+            let frees_turn = matches!(self.query_of(&task), Query { tasks: 1, running_max: 1.., .. });
+            self.end(task, response, now);
+            if frees_turn {
+                self.dispatch(now);
+            }
         }
-        self.update_gauges(tenant);
     }
 
     /// Registers a querier. It receives no tasks until it announces its slots.
@@ -184,18 +193,17 @@ impl State {
             worker.capacity.resize(ready.slots, ready.admission_permits);
             worker.is_well = ready.is_well != Some(false);
         }
-        self.requeue_from_sick();
+        self.requeue_from_unhealthy();
         self.dispatch(now);
     }
 
-    /// Records which tasks of a querier wait, and which are long.
+    /// Records the states and CPU times of a querier's tasks.
     pub(crate) fn update(&mut self, worker: u64, states: &pb::TaskStates, now: Instant) {
-        if let Some(entry) = self.workers.get_mut(&worker) {
-            entry.capacity.update(states, now, |owner, time| self.queue.charge(owner, time));
-            for number in entry.capacity.tasks() {
-                if let Some(running) = self.running.get_mut(&number).filter(|running| running.worker == worker) {
-                    running.counted.set_idle(states.waiting.contains(&number));
-                }
+        let Some(Worker { capacity, .. }) = self.workers.get_mut(&worker) else { return };
+        capacity.update(states);
+        for (number, &cpu_ns) in &states.cpu_ns {
+            if let Some(task) = capacity.tasks.get_mut(number) {
+                charge(&mut self.queue, &mut self.queries, task, cpu_ns);
             }
         }
         self.dispatch(now);
@@ -209,8 +217,8 @@ impl State {
             let _ = prober.send(done.outcome.unwrap_or_default());
             return;
         }
-        if let Some((owner, time)) = entry.capacity.release(done.id, now) {
-            self.queue.charge(&owner, time);
+        if let Some(mut task) = entry.capacity.tasks.remove(&done.id) {
+            charge(&mut self.queue, &mut self.queries, &mut task, done.cpu_ns);
         }
         let querier = entry.name.clone();
         let has_failed = done.outcome.as_ref().is_some_and(|outcome| probe::check(outcome).is_err());
@@ -219,15 +227,13 @@ impl State {
         }
         let slots = self.slots();
         if let Some(task) = self.take_running(worker, done.id) {
-            let has_begun = task.query.has_begun();
-            if is_too_large(&done) {
-                self.queries.expect_task(&task.query, now);
-            }
+            let query = self.query_of(&task);
+            let outcome = done.outcome.as_ref().and_then(|outcome| outcome.outcome.as_ref());
+            query.is_large |= matches!(outcome, Some(pb::task_outcome::Outcome::Shards(_)));
+            let has_begun = matches!(query.phase, Phase::Admitted | Phase::Exempt);
             let outcome = done.outcome.map(|outcome| pb::TaskOutcome { querier, slots, has_begun, ..outcome });
             let missing = || RpcError::Internal("querier sent an empty outcome".into());
-            // The caller may have dropped the receiver just before its guard runs.
-            let _ = task.response.send(outcome.ok_or_else(missing));
-            self.update_gauges(&task.request.tenant);
+            self.end(task, outcome.ok_or_else(missing), now);
         }
         self.dispatch(now);
     }
@@ -239,20 +245,17 @@ impl State {
         if removed.capacity.slots() > 0 && !self.closing {
             self.outliers.eject(&removed.name, "its connection broke");
         }
-        for number in removed.capacity.tasks() {
+        for number in removed.capacity.tasks.into_keys() {
             let Some(mut task) = self.take_running(worker, number) else { continue };
             task.lost += 1;
             if task.lost >= ATTEMPTS_MAX || self.closing {
                 let tenant = &task.request.tenant;
-                self.update_gauges(tenant);
                 tracing::warn!(
                     querier = %removed.name, %tenant, queriers = task.lost,
                     "query task given up: its querier disconnected; check the queriers for restarts and out-of-memory \
                      kills"
                 );
-                let _ = task
-                    .response
-                    .send(Err(RpcError::Unavailable("the querier working on this query went away".into())));
+                self.end(task, Err(RpcError::Unavailable("the querier working on this query went away".into())), now);
             } else {
                 self.metrics.requeued.inc();
                 self.enqueue(number, task);
@@ -292,19 +295,33 @@ impl State {
         self.update_gauges(&owner.tenant);
     }
 
+    /// Sends the response of a task that is neither queued nor running any more.
+    fn end(&mut self, task: Task, response: Response, now: Instant) {
+        let query = self.query_of(&task);
+        query.tasks -= 1;
+        query.last_task_ended_at = now;
+        self.update_gauges(&task.request.tenant);
+        // The caller may have dropped the receiver.
+        let _ = task.response.send(response);
+    }
+
+    fn query_of(&mut self, task: &Task) -> &mut Query {
+        self.queries.get_mut(&task.query).expect("a query is known while it has a task")
+    }
+
     /// The slots of all queriers.
     fn slots(&self) -> u32 {
         self.workers.values().map(|worker| worker.capacity.slots()).sum()
     }
 
-    /// Takes the running tasks of sick queriers back, if a well one is connected. They may hang until their deadline.
-    fn requeue_from_sick(&mut self) {
+    /// Takes the running tasks of unhealthy queriers back, if a healthy one is connected. They may hang until their deadline.
+    fn requeue_from_unhealthy(&mut self) {
         if !self.workers.values().any(|worker| worker.is_serving() && worker.is_well) {
             return;
         }
-        let sick = self.workers.iter().filter(|(_, worker)| !worker.is_well);
+        let unhealthy = self.workers.iter().filter(|(_, worker)| !worker.is_well);
         let tasks: Vec<_> =
-            sick.flat_map(|(&id, worker)| worker.capacity.tasks().map(move |number| (id, number))).collect();
+            unhealthy.flat_map(|(&id, worker)| worker.capacity.tasks.keys().map(move |&number| (id, number))).collect();
         for (worker, number) in tasks {
             let Some(task) = self.take_running(worker, number) else { continue };
             self.send_cancel(worker, number);
@@ -313,20 +330,14 @@ impl State {
         }
     }
 
-    /// Removes a task that waits for a querier.
-    fn take_queued(&mut self, number: u64) -> Option<Task> {
-        self.queue.remove(number).or_else(|| self.retries.remove(&number))
-    }
-
     /// Removes a running task, unless it has moved from `worker` to another querier.
     fn take_running(&mut self, worker: u64, number: u64) -> Option<Task> {
         self.running.get(&number).filter(|running| running.worker == worker)?;
         self.running.remove(&number).map(|running| running.task)
     }
 
-    fn send_cancel(&mut self, worker: u64, number: u64) {
-        let Some(worker) = self.workers.get_mut(&worker) else { return };
-        worker.capacity.cancel(number);
+    fn send_cancel(&self, worker: u64, number: u64) {
+        let Some(worker) = self.workers.get(&worker) else { return };
         let cancel = pb::scheduler_message::Message::Cancel(pb::TaskCancel { id: number });
         // A full or closed channel means that the querier is stuck or dead. Its disconnect frees all slots.
         let _ = worker.messages.try_send(pb::SchedulerMessage { message: Some(cancel) });

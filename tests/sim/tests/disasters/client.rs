@@ -251,8 +251,8 @@ impl Client {
             Err(error) => {
                 let Refusal { status, text } = error.downcast().with_context(|| format!("{question:?}"))?;
                 tracing::info!(?question, %status, text);
-                // Tasks that hang can keep a query from beginning.
-                let is_overload = status == StatusCode::TOO_MANY_REQUESTS && text.contains("has not begun");
+                // Tasks that hang can keep a query waiting.
+                let is_overload = status == StatusCode::TOO_MANY_REQUESTS && text.contains("waits for its turn");
                 let says_why =
                     is_overload || status.is_server_error() && CAUSES.iter().any(|cause| text.contains(cause));
                 ensure!(may_fail && says_why, "{question:?} fails with {status}: {text}");

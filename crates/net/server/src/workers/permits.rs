@@ -4,7 +4,7 @@ use std::{
     pin::pin,
     sync::{
         Arc,
-        atomic::{AtomicUsize, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed},
     },
     task::{Context, Poll, Wake, Waker},
     thread::Thread,
@@ -31,6 +31,10 @@ struct Counts {
     wanted: AtomicUsize,
     /// Permits that are held. Written under the pool's lock.
     held: AtomicUsize,
+    /// The time for which permits were held.
+    used_ns: AtomicU64,
+    /// Paused jobs get no permits.
+    is_paused: AtomicBool,
 }
 
 impl Jobs {
@@ -52,6 +56,15 @@ impl Jobs {
     /// True if no job is on a core or waits for one.
     pub fn are_idle(&self) -> bool {
         self.0.wanted.load(Relaxed) == 0
+    }
+
+    /// The time that the jobs have spent on cores, without their current time slices.
+    pub fn cpu_ns(&self) -> u64 {
+        self.0.used_ns.load(Relaxed)
+    }
+
+    pub(super) fn are_paused(&self) -> bool {
+        self.0.is_paused.load(Relaxed)
     }
 }
 
@@ -83,10 +96,15 @@ impl Pool {
         Arc::new(Self(Mutex::new(state)))
     }
 
-    /// Takes a permit if one is free and nobody waits.
+    /// Takes a permit if one is free and only paused jobs wait.
     pub(super) fn try_acquire(self: &Arc<Self>, jobs: &Jobs) -> Option<Permit> {
         let mut state = self.0.lock();
-        if state.free == 0 || !state.queue.is_empty() || !state.has_slot_for(jobs) {
+        let is_ready = |waiter: &Waiter| !waiter.jobs.are_paused();
+        if state.free == 0
+            || jobs.are_paused()
+            || !state.has_slot_for(jobs)
+            || state.queue.find(Order::OldestFirst, |_| true, is_ready).is_some()
+        {
             return None;
         }
         state.take(jobs);
@@ -110,6 +128,12 @@ impl Pool {
         Permit { pool: self.clone(), jobs: jobs.clone(), number: state.last_number, since: Instant::now() }
     }
 
+    pub(super) fn set_paused(&self, jobs: &Jobs, is_paused: bool) {
+        if jobs.0.is_paused.swap(is_paused, Relaxed) != is_paused {
+            self.0.lock().grant();
+        }
+    }
+
     pub(super) fn begin_push(self: &Arc<Self>) -> PushGuard {
         self.0.lock().pushes += 1;
         PushGuard(self.clone())
@@ -131,6 +155,7 @@ impl State {
         self.free += 1;
         let is_last = jobs.0.held.fetch_sub(1, Relaxed) == 1;
         self.computing -= usize::from(is_last && jobs.0.slots.is_some());
+        jobs.0.used_ns.fetch_add(used.as_nanos() as u64, Relaxed);
         let caller = jobs.caller();
         self.queue.charge(&caller.path(), used.as_micros() as u64 * caller.class.price());
     }
@@ -141,7 +166,7 @@ impl State {
         let mut are_tasks_held = false;
         while self.free > 0 {
             let is_ready = |waiter: &Waiter| match waiter.jobs.0.slots {
-                Some(_) => !are_tasks_held,
+                Some(_) => !are_tasks_held && !waiter.jobs.are_paused(),
                 None => !waiter.gives_way_to_pushes || self.free > self.pushes,
             };
             let Some((number, waiter)) = self.queue.find(Order::OldestFirst, |_| true, is_ready) else { return };
@@ -270,6 +295,22 @@ mod tests {
         assert!(!first.are_idle());
         drop(requests);
         assert!(first.are_idle() && second.are_idle());
+    }
+
+    #[test]
+    fn a_paused_task_gets_no_core_and_keeps_none_from_others() {
+        let pool = Pool::new(2);
+        let [paused, other] = ["a", "b"].map(|tenant| Jobs::of_task(Caller::new(Class::Query, tenant, ""), 2));
+        let mut held = pool.try_acquire(&paused).unwrap();
+        held.since -= Duration::from_secs(1);
+        pool.set_paused(&paused, true);
+        let request = pool.request(&paused, false);
+        drop(held);
+        assert!(!is_granted(&request) && pool.try_acquire(&paused).is_none() && !paused.are_idle());
+        assert!(paused.cpu_ns() >= 1_000_000_000);
+        assert!(pool.try_acquire(&other).is_some());
+        pool.set_paused(&paused, false);
+        assert!(is_granted(&request));
     }
 
     #[test]

@@ -275,12 +275,9 @@ impl Dispatcher {
         }
     }
 
-    /// Returns the scheduler of the request, or the next one for a retry. Waits for one if necessary.
+    /// Returns the scheduler of all queries, or the next one for a retry. Waits for one if necessary.
     async fn scheduler(&self, request: &RequestContext, attempt: u32) -> Result<Named, QueryError> {
-        let turn = match &request.ticket {
-            Some(ticket) if attempt == 0 => Turn::Query(*ticket.turn.get_or_init(|| self.balancer.next_query())),
-            _ => Turn::Next,
-        };
+        let turn = if request.ticket.is_some() && attempt == 0 { Turn::First } else { Turn::Next };
         // Wait at most half of the remaining time, so that this error arrives before the request times out.
         let remaining = request.deadline.saturating_duration_since(Instant::now()) / 2;
         let give_up_at = Instant::now() + remaining.min(SCHEDULER_TIMEOUT);

@@ -1,4 +1,4 @@
-//! Calls to schedulers, in round-robin order among those that are not ejected.
+//! Calls to the schedulers that are not ejected.
 
 use std::{
     collections::BTreeSet,
@@ -26,12 +26,13 @@ pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Sen
 /// A scheduler with its name.
 pub(crate) type Named = (String, Arc<dyn SchedulerApi>);
 
-/// The position of a task in the round-robin order.
+/// The way to choose a task's scheduler.
 #[derive(Clone, Copy)]
 pub(crate) enum Turn {
+    /// The first by name, on which all frontends agree. A scheduler can limit only the large queries that it sees.
+    First,
+    /// Round robin.
     Next,
-    /// A result of [`Balancer::next_query`].
-    Query(usize),
 }
 
 /// Spreads tasks over the schedulers.
@@ -39,8 +40,6 @@ pub(crate) struct Balancer {
     discovery: Discovery,
     pub(crate) outliers: Outliers,
     next: AtomicUsize,
-    /// Counted apart from other tasks, or queries that each follow one of those would skip every other scheduler.
-    next_query: AtomicUsize,
     next_spare: AtomicUsize,
 }
 
@@ -48,18 +47,14 @@ impl Balancer {
     pub(crate) fn new(regular: Schedulers, spare: Schedulers, ejected: Gauge) -> Self {
         let discovery = Discovery { regular, spare };
         let outliers = Outliers::new(discovery.clone(), ejected);
-        Self { discovery, outliers, next: 0.into(), next_query: 0.into(), next_spare: 0.into() }
-    }
-
-    pub(crate) fn next_query(&self) -> usize {
-        self.next_query.fetch_add(1, Ordering::Relaxed)
+        Self { discovery, outliers, next: 0.into(), next_spare: 0.into() }
     }
 
     /// Returns the scheduler whose `turn` it is, or a spare if all regular ones have failed.
     pub(crate) fn pick(&self, turn: Turn) -> Option<Named> {
         let turn = match turn {
             Turn::Next => self.next.fetch_add(1, Ordering::Relaxed),
-            Turn::Query(turn) => turn,
+            Turn::First => 0,
         };
         let regular = self.one_of((self.discovery.regular)(), turn)?;
         if self.works(&regular) {
@@ -74,6 +69,7 @@ impl Balancer {
 
     fn one_of(&self, mut schedulers: Vec<Named>, turn: usize) -> Option<Named> {
         self.outliers.remove_ejected(&mut schedulers, |(name, _)| name);
+        schedulers.sort_unstable_by(|left, right| left.0.cmp(&right.0));
         let index = turn.checked_rem(schedulers.len())?;
         Some(schedulers.swap_remove(index))
     }
@@ -218,14 +214,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_tasks_of_a_query_go_to_one_scheduler_and_queries_take_turns() {
-        let both: Vec<Named> = ["a", "b"].map(|name| (name.into(), Arc::new(Fake::default()) as _)).into();
-        let balancer = Balancer::new(Arc::new(move || both.clone()), Arc::new(Vec::new), Gauge::default());
-        for expect in ["a", "b", "a"] {
-            balancer.pick(Turn::Next).unwrap();
-            let turn = Turn::Query(balancer.next_query());
-            assert_eq!([turn; 3].map(|turn| balancer.pick(turn).unwrap().0), [expect; 3]);
-        }
+    async fn all_queries_go_to_the_first_scheduler_that_is_not_ejected() {
+        let all: Vec<Named> = ["b", "a", "c"].map(|name| (name.into(), Arc::new(Fake::default()) as _)).into();
+        let balancer = Balancer::new(Arc::new(move || all.clone()), Arc::new(Vec::new), Gauge::default());
+        let picks = |turn| [turn; 3].map(|turn| balancer.pick(turn).unwrap().0);
+        assert_eq!([picks(Turn::Next), picks(Turn::First)], [["a", "b", "c"], ["a"; 3]]);
+        balancer.outliers.eject("a", "no answer");
+        assert_eq!(picks(Turn::First), ["b"; 3]);
     }
 
     #[tokio::test(start_paused = true)]

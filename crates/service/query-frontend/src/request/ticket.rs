@@ -2,10 +2,7 @@
 
 use std::{
     hash::{BuildHasher, Hasher, RandomState},
-    sync::{
-        OnceLock,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
     time::{Duration, Instant},
 };
 
@@ -18,8 +15,6 @@ pub(crate) struct Ticket {
     id: u64,
     refuse_at: Option<Instant>,
     has_begun: AtomicBool,
-    /// Selects the scheduler of its tasks. With several, the query would wait for a place at each.
-    pub(crate) turn: OnceLock<usize>,
 }
 
 impl Ticket {
@@ -31,10 +26,10 @@ impl Ticket {
         // The token of a new ruler may not be known yet. Its tag earns no priority, since anyone can send it.
         let refuse_at = (!caller.is_ruler()).then(|| Instant::now() + timeout / 2);
         let id = RandomState::new().build_hasher().finish();
-        Some(Self { id, refuse_at, has_begun: AtomicBool::new(false), turn: OnceLock::new() })
+        Some(Self { id, refuse_at, has_begun: AtomicBool::new(false) })
     }
 
-    /// Exempts all further tasks from refusal.
+    /// Exempts all further tasks from pauses and rejection.
     pub(crate) fn begin(&self) {
         self.has_begun.store(true, Relaxed);
     }

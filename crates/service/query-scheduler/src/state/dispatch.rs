@@ -6,66 +6,74 @@ use tokio::time::Instant;
 
 use super::{Running, State, Task, Worker};
 use crate::{
-    capacity::Admission,
+    capacity::Permit,
     choice::{Candidate, affinity, choose},
+    turns,
 };
 
 /// Maximum number of retries that wait for particular queriers. Further ones take any free slot.
 const RETRIES_WAITING_MAX: usize = 256;
 
 impl State {
-    /// Dispatches the waiting retries, then queued tasks, while queriers have capacity for them.
+    /// Decides which queries run. Then dispatches the waiting retries and the queued tasks, while queriers have capacity.
     pub(crate) fn dispatch(&mut self, now: Instant) {
-        self.queries.review(self.slots(), now);
+        self.count_running();
+        let slots = self.slots();
+        turns::assign(&mut self.queries, slots, now);
+        self.send_pauses();
         for (number, task) in std::mem::take(&mut self.retries) {
             self.assign(number, task, now);
         }
-        while let Some(number) = self.next_regular().or_else(|| self.next_preemptible()) {
+        while let Some(number) = self.next(Permit::Regular).or_else(|| self.next(Permit::Reserved)) {
             let task = self.queue.remove(number).expect("it has just been found");
             self.assign(number, task, now);
         }
-        self.preempt();
     }
 
-    fn next_regular(&self) -> Option<u64> {
-        // The slot of a waiting task is for other queries. More tasks of its own query would only wait as well.
-        let slots = self.slots();
-        self.next(Admission::Regular, Order::OldestFirst, |task| {
-            task.query.is_admitted() && task.query.running() < slots
-        })
+    fn count_running(&mut self) {
+        for query in self.queries.values_mut() {
+            (query.running, query.blocked) = (0, 0);
+        }
+        for (number, Running { worker, task, .. }) in &self.running {
+            let query = self.queries.get_mut(&task.query).expect("a query is known while it has a task");
+            query.running += 1;
+            query.blocked += u32::from(self.workers[worker].capacity.tasks[number].is_blocked);
+        }
     }
 
-    /// The newest goes first, so that a small query does not wait for the trial of each panel of an open dashboard.
-    fn next_preemptible(&self) -> Option<u64> {
-        self.next(Admission::Preemptible, Order::NewestFirst, |task| task.query.may_start_preemptible())
+    /// Tells each querier which of its tasks belong to paused queries, if that has changed.
+    fn send_pauses(&mut self) {
+        for Worker { capacity, messages, .. } in self.workers.values_mut() {
+            // A querier without slots is leaving, and waits for its tasks to end.
+            let may_pause = capacity.slots() > 0;
+            let is_paused = |id| may_pause && self.queries.get(id).is_some_and(|query| query.running_max == 0);
+            let paused = capacity.tasks.iter().filter(|(_, task)| is_paused(&task.query));
+            let ids: Vec<u64> = paused.map(|(&number, _)| number).collect();
+            if ids != capacity.paused {
+                let message = pb::scheduler_message::Message::Paused(pb::PausedTasks { ids: ids.clone() });
+                if messages.try_send(pb::SchedulerMessage { message: Some(message) }).is_ok() {
+                    capacity.paused = ids;
+                }
+            }
+        }
     }
 
-    /// Returns the next task that is `ready`, and that some querier can admit.
-    fn next(&self, admission: Admission, order: Order, ready: impl Fn(&Task) -> bool) -> Option<u64> {
+    /// Returns the next task that may take such a `permit`, and for which some querier has one.
+    fn next(&self, permit: Permit) -> Option<u64> {
+        let order = match permit {
+            Permit::Regular => Order::OldestFirst,
+            // So a small query does not wait for the start of each panel of an open dashboard.
+            Permit::Reserved => Order::NewestFirst,
+        };
         let has_capacity = |class, tenant: Option<&str>| {
-            self.choose(|worker| worker.capacity.free(admission, class, tenant), &[], 0).is_some()
+            self.choose(|worker| worker.capacity.free(permit, class, tenant), &[], 0).is_some()
         };
-        self.queue.find(order, has_capacity, ready).map(|(number, _)| number)
+        self.queue.find(order, has_capacity, |task| self.may_take(task, permit)).map(|(number, _)| number)
     }
 
-    /// Takes a long preemptible task back, if it keeps another query from starting.
-    fn preempt(&mut self) {
-        let serving = self.workers.iter().filter(|(_, worker)| worker.is_serving());
-        let queriers: Vec<_> = serving.filter(|(_, worker)| worker.capacity.has_long_preemptible()).collect();
-        let victim = |class, tenant: &str| {
-            queriers.iter().find_map(|&(&id, worker)| Some((id, worker.capacity.task_to_preempt(class, tenant)?)))
-        };
-        let can_preempt = |class, tenant: Option<&str>| {
-            !queriers.is_empty() && tenant.is_none_or(|tenant| victim(class, tenant).is_some())
-        };
-        let next = self.queue.find(Order::NewestFirst, can_preempt, |task| task.query.may_preempt());
-        let Some((_, Task { owner, .. })) = next else { return };
-        let Some((worker, number)) = victim(owner.class, &owner.tenant) else { return };
-        let Some(task) = self.take_running(worker, number) else { return };
-        self.send_cancel(worker, number);
-        self.metrics.preempted.inc();
-        task.query.note_preempted();
-        self.enqueue(number, task);
+    fn may_take(&self, task: &Task, permit: Permit) -> bool {
+        let query = &self.queries[&task.query];
+        query.running < query.running_max && (permit == Permit::Regular || query.running == 0)
     }
 
     /// Starts a task that has left the queue, or sets it aside until a querier that it does not avoid has capacity.
@@ -73,17 +81,16 @@ impl State {
         let (class, tenant) = (task.owner.class, task.owner.tenant.clone());
         let may_wait = self.retries.len() < RETRIES_WAITING_MAX;
         let avoided: &[String] = if may_wait { &task.request.avoided_queriers } else { &[] };
-        let admit = |admission| {
+        let admit = |permit| {
             // A querier that is still stopping this task would report that as its outcome.
-            let free = |worker: &Worker| {
-                if worker.capacity.has(number) { 0 } else { worker.capacity.free(admission, class, Some(&tenant)) }
+            let free = |Worker { capacity, .. }: &Worker| {
+                if capacity.tasks.contains_key(&number) { 0 } else { capacity.free(permit, class, Some(&tenant)) }
             };
-            Some((self.choose(free, avoided, affinity(&task.request))?, admission))
+            Some((self.choose(free, avoided, affinity(&task.request))?, permit))
         };
-        let regular = if task.query.is_admitted() { admit(Admission::Regular) } else { None };
-        let admitted = regular.or_else(|| admit(Admission::Preemptible).filter(|_| task.query.may_start_preemptible()));
-        match admitted {
-            Some((worker, admission)) => self.start(worker, admission, number, task, now),
+        let permits = [Permit::Regular, Permit::Reserved].into_iter();
+        match permits.filter(|&permit| self.may_take(&task, permit)).find_map(admit) {
+            Some((worker, permit)) => self.start(worker, permit, number, task, now),
             None => _ = self.retries.insert(number, task),
         }
         self.update_gauges(&tenant);
@@ -103,7 +110,7 @@ impl State {
         choose(candidates.collect(), avoided, remove_ejected, affinity)
     }
 
-    fn start(&mut self, id: u64, admission: Admission, number: u64, mut task: Task, now: Instant) {
+    fn start(&mut self, id: u64, permit: Permit, number: u64, mut task: Task, now: Instant) {
         let waited = now.saturating_duration_since(task.queued_at);
         if let Some(deadline) = task.deadline {
             let left = deadline.saturating_duration_since(now);
@@ -114,11 +121,13 @@ impl State {
         let message = pb::SchedulerMessage { message: Some(pb::scheduler_message::Message::Start(start)) };
         let worker = self.workers.get_mut(&id).expect("the worker was selected from this map");
         if worker.messages.try_send(message).is_ok() {
-            worker.capacity.admit(number, task.owner.clone(), admission, now);
+            worker.capacity.admit(number, task.owner.clone(), task.query, permit);
             worker.task_started.notify_one();
             self.metrics.queue_seconds.observe(waited.as_secs_f64());
-            self.running.insert(number, Running { worker: id, since: now, counted: task.query.start_task(), task });
-            self.queries.review(self.slots(), now);
+            let query = self.query_of(&task);
+            query.running += 1;
+            query.has_started = true;
+            self.running.insert(number, Running { worker: id, since: now, task });
         } else {
             // The querier is stuck or has just disconnected. Stop using it and requeue the task.
             worker.capacity.resize(0, 0);

@@ -17,10 +17,10 @@ impl State {
     /// Suspects a querier if one of its tasks takes long. Returns whether it has any tasks.
     pub(crate) fn suspect_if_slow(&self, id: u64, now: Instant) -> bool {
         let Some(worker) = self.workers.get(&id) else { return false };
-        if worker.capacity.tasks().any(|number| self.is_slow(id, number, now)) {
+        if worker.capacity.tasks.keys().any(|&number| self.is_slow(id, number, now)) {
             self.outliers.suspect(&worker.name);
         }
-        worker.capacity.tasks().next().is_some()
+        !worker.capacity.tasks.is_empty()
     }
 
     pub(super) fn is_slow(&self, worker: u64, number: u64, now: Instant) -> bool {

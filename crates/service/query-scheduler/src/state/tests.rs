@@ -1,6 +1,6 @@
 //! The sharing of one querier among tenants, queries and rules.
 
-mod admission;
+mod overload;
 
 use pb::scheduler_message::Message;
 use prometheus_client::registry::Registry;
@@ -56,19 +56,20 @@ impl Rig {
     /// Reports the same state for all running tasks.
     fn report(&mut self, are_waiting: bool, are_long: bool) -> String {
         let all_if = |holds: bool| self.running.keys().copied().filter(|_| holds).collect();
-        let states = pb::TaskStates { waiting: all_if(are_waiting), long: all_if(are_long) };
+        let states = pb::TaskStates { waiting: all_if(are_waiting), long: all_if(are_long), ..Default::default() };
         self.state.update(self.worker, &states, self.now);
         self.events()
     }
 
     fn finish(&mut self, name: &str) -> String {
-        self.finish_with(name, Default::default())
+        self.finish_after(name, 0)
     }
 
-    fn finish_with(&mut self, name: &str, outcome: pb::TaskOutcome) -> String {
+    fn finish_after(&mut self, name: &str, cpu_seconds: u64) -> String {
         let (&id, _) = self.running.iter().find(|(_, other)| *other == name).unwrap();
         self.running.remove(&id);
-        self.state.done(self.worker, pb::TaskDone { id, outcome: Some(outcome) }, self.now);
+        let done = pb::TaskDone { id, outcome: Some(Default::default()), cpu_ns: cpu_seconds * 1_000_000_000 };
+        self.state.done(self.worker, done, self.now);
         self.events()
     }
 
@@ -81,6 +82,7 @@ impl Rig {
                 self.running[&start.id].clone()
             }
             Message::Cancel(cancel) => format!("-{}", self.running[&cancel.id]),
+            Message::Paused(paused) => panic!("a task without a ticket is paused: {paused:?}"),
         });
         events.collect::<Vec<_>>().join(" ")
     }
@@ -96,47 +98,36 @@ fn waiting_tasks_free_their_slots_and_a_tenant_gets_half_of_the_permits() {
     rig.report(true, false);
     assert_eq!(rig.add("c1 c1"), "c1 c1");
     rig.report(true, false);
-    assert_eq!(rig.add("d1 d1 e1"), "d1", "only a preemptible task is admitted");
+    assert_eq!(rig.add("d1 d1 e1"), "d1", "only a reserved permit is left");
     assert_eq!(rig.add("a-rule a-rule"), "a-rule a-rule");
 }
 
 #[test]
-fn a_small_query_starts_beside_its_tenants_dashboard() {
+fn a_small_query_starts_once_the_task_with_its_tenants_reserved_permit_turns_out_long() {
     let mut rig = Rig::new(4);
     assert_eq!(rig.add("a1 a2 a3 a4 a5 a-small"), "a1 a2 a3");
-    assert_eq!(rig.report(false, true), "-a3");
-    assert_eq!(rig.report(false, true), "");
-    assert_eq!(rig.finish("a3"), "a-small");
+    assert_eq!(rig.report(false, true), "a-small");
     assert_eq!(rig.finish("a-small"), "a5");
-    assert_eq!(rig.finish("a5"), "a4");
-    assert_eq!(rig.report(false, true), "", "a preempted query preempts no other");
-    assert_eq!(rig.finish("a1"), "a3");
+    assert_eq!(rig.finish("a1"), "", "the long task has taken the slot");
+    assert_eq!(rig.finish("a2"), "a4");
 }
 
 #[test]
-fn a_preempted_task_starts_again_only_once_it_has_stopped() {
-    let mut rig = Rig::new(4);
-    rig.add("a1 a2 a3 a4");
-    assert_eq!(rig.report(false, true), "-a3");
-    assert_eq!([rig.finish("a1"), rig.finish("a2"), rig.finish("a3")], ["a4", "", "a3"]);
-}
-
-#[test]
-fn a_querier_without_admission_permits_gets_one_task_for_each_slot() {
-    let mut rig = Rig::new(0);
-    assert_eq!(rig.add("a1 a2 b1 b-rule"), "a1 a2");
-}
-
-#[tokio::test]
-async fn tenants_get_equal_time() {
-    let mut rig = Rig::new(0);
-    rig.add("c1 a1");
+fn tenants_get_equal_cpu_time() {
+    let mut rig = Rig::new(16);
+    // Each tenant keeps a task running, so that the others need the one free slot.
+    assert_eq!(rig.add("c1 a1 a1 b1"), "c1 a1 b1");
     rig.add(&"a1 b1 ".repeat(100));
-    let (mut name, mut order) = ("a1".to_owned(), String::new());
-    for _ in 0..12 {
-        rig.now += Duration::from_secs(if name == "a1" { 5 } else { 1 });
-        name = rig.finish(&name);
-        order += &name[..1];
+    let mut started = rig.finish("c1");
+    let mut used = BTreeMap::<String, u64>::new();
+    for _ in 0..60 {
+        let seconds = if started == "a1" { 5 } else { 1 };
+        *used.entry(started.clone()).or_default() += seconds;
+        // The newest task of that name is the one in the slot.
+        let (id, _) = rig.running.iter().rfind(|(_, name)| **name == started).unwrap();
+        let id = *id;
+        rig.running.insert(id, "last".into());
+        started = rig.finish_after("last", seconds);
     }
-    assert_eq!(order, "bbbbbabbbbba");
+    assert!(used["a1"].abs_diff(used["b1"]) <= 10, "{used:?}");
 }
