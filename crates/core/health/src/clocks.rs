@@ -22,9 +22,10 @@ const SAMPLES: usize = 3;
 #[derive(Debug, Default)]
 pub struct Clocks {
     peers: BTreeMap<String, Peer>,
-    /// The least and the greatest [`Peer::origin_ms`] of the peers that are heard.
+    /// The least [`Peer::origin_ms`] of the peers that are heard, and have a sample.
     earliest_ms: Option<i64>,
-    latest_ms: Option<i64>,
+    /// The [`Peer::origin_ms`] of each peer that is heard.
+    origins_ms: Vec<i64>,
 }
 
 #[derive(Debug)]
@@ -123,7 +124,7 @@ impl Clocks {
         }
         let heard = self.peers.values().filter(|peer| now.saturating_sub(peer.heard_at) <= timing.isolation);
         self.earliest_ms = heard.clone().filter(|peer| !peer.samples.is_empty()).map(Peer::origin_ms).min();
-        self.latest_ms = heard.clone().map(Peer::origin_ms).max();
+        self.origins_ms = heard.clone().map(Peer::origin_ms).collect();
         vote(heard.filter_map(Peer::offset_ms).collect())
     }
 
@@ -136,16 +137,27 @@ impl Clocks {
         };
         ClockSpread {
             behind: beyond_tolerance(self.earliest_ms.map(|ms| own_ms.saturating_sub(ms))),
-            ahead: beyond_tolerance(self.latest_ms.map(|ms| ms.saturating_sub(own_ms))),
+            ahead: beyond_tolerance(self.origins_ms.iter().max().map(|ms| ms.saturating_sub(own_ms))),
         }
     }
+
+    /// Whether a clear majority agrees with a clock that reads `now_ms`. Unlike [`Clocks::compare`], this notices a jump
+    /// of that clock at once, and may doubt a right clock while gossip is late.
+    pub fn is_confirmed(&self, now_ms: i64, now: Duration) -> bool {
+        let own_ms = now_ms.saturating_sub(millis(now));
+        let agreeing = self.origins_ms.iter().filter(|ms| ms.abs_diff(own_ms) <= TOLERANCE_MS.unsigned_abs());
+        is_clear_majority(agreeing.count() + 1, self.origins_ms.len() + 1)
+    }
+}
+
+/// Pods share the clock of their node, so one wrong clock may well have half of the votes.
+fn is_clear_majority(count: usize, all: usize) -> bool {
+    count * 3 >= all * 2
 }
 
 /// Judges the own clock by the `offsets` of the peers.
 fn vote(mut offsets: Vec<i64>) -> Result<(), ClockFault> {
     let all = offsets.len() + 1;
-    // Pods share the clock of their node, so one wrong clock may well have half of the votes.
-    let is_clear_majority = |count: usize| count * 3 >= all * 2;
     offsets.retain(|offset| *offset != 0);
     offsets.sort_unstable();
     let groups = (0..offsets.len()).map(|first| {
@@ -153,10 +165,10 @@ fn vote(mut offsets: Vec<i64>) -> Result<(), ClockFault> {
         &rest[..rest.partition_point(|offset| offset.saturating_sub(rest[0]) <= TOLERANCE_MS)]
     });
     match groups.max_by_key(|group| group.len()) {
-        Some(group) if !is_clear_majority(all - offsets.len()) => Err(ClockFault {
+        Some(group) if !is_clear_majority(all - offsets.len(), all) => Err(ClockFault {
             others: group.len(),
             offset_ms: group[group.len() / 2],
-            is_outvoted: is_clear_majority(group.len()),
+            is_outvoted: is_clear_majority(group.len(), all),
         }),
         _ => Ok(()),
     }

@@ -156,6 +156,11 @@ impl Monitor {
         self.0.clocks.lock().spread(now_ms, self.0.started.elapsed())
     }
 
+    /// See [`Clocks::is_confirmed`].
+    pub fn is_clock_confirmed(&self, now_ms: i64) -> bool {
+        self.0.clocks.lock().is_confirmed(now_ms, self.0.started.elapsed())
+    }
+
     /// Applies a result, and logs if `dependency` begins or ceases to fail.
     fn change(&self, dependency: Dependency, record: impl FnOnce(&mut ProcessHealth, Duration)) {
         let mut state = self.0.state.lock();

@@ -38,6 +38,8 @@ use crate::{
 struct World {
     /// Value of the single sample that every query returns, or `None` for an empty result.
     value: Mutex<Option<f64>>,
+    /// The number of queries so far.
+    queries: Mutex<usize>,
     /// The warning of every result.
     warning: Mutex<Option<&'static str>>,
     alerts: Mutex<Vec<Value>>,
@@ -54,6 +56,7 @@ impl World {
             if form.contains("unavailable") {
                 return Err(StatusCode::SERVICE_UNAVAILABLE);
             }
+            *world.queries.lock() += 1;
             let element = |value: &f64| json!({"metric": {"app": "shop"}, "value": [0, value.to_string()]});
             let result: Vec<Value> = world.value.lock().iter().map(element).collect();
             let headers = axum::response::AppendHeaders(world.warning.lock().map(|text| ("x-skald-warning", text)));
@@ -325,25 +328,46 @@ rules:
     second.shutdown().await;
 }
 
-#[tokio::test]
-async fn a_firing_alert_lasts_by_the_fastest_clock_and_its_resolution_does_not_wait() {
-    let world = Arc::new(World { value: Mutex::new(Some(7.0)), ..World::default() });
-    let (url, folder) = (world.serve().await, tempfile::tempdir().unwrap());
-    let member = Member::new(&Gossip::in_process(Clock::system()), "r");
-    let (mut rings, now_ms) = (skald_ring::Rings::new(), Clock::system().now_ms() as u64);
-    let report = Instance { state: InstanceState::Active, ..Instance::new(skald_ring::HEALTH_RING, "peer", "") };
-    rings.update(skald_ring::HEALTH_RING, report, now_ms + 3_600_000).unwrap();
-    member.monitor.compare_clocks(&rings, skald_ring::Incarnation { started_ms: 1, random: 1 }, now_ms);
-    let ruler = member.start(&url, config(&url), &folder, Arc::new(MemoryStore::new()), Limits::default()).await;
-    let rules = r#"{name: g, interval: 1s, rules: [{alert: Errors, expr: 'count_over_time({a="b"}[1m]) > 1'}]}"#;
-    assert_eq!(call(&ruler, Method::POST, "/loki/api/v1/rules/n", rules).await.0, 202);
+/// Shows `monitor` one report of each peer, whose clock is ahead by its offset.
+fn hear_clocks(monitor: &Monitor, offsets_ms: &[i64]) {
+    let (mut rings, now_ms) = (skald_ring::Rings::new(), Clock::system().now_ms());
+    for (peer, offset_ms) in offsets_ms.iter().enumerate() {
+        let report = Instance::new(skald_ring::HEALTH_RING, &peer.to_string(), "");
+        let report = Instance { state: InstanceState::Active, ..report };
+        rings.update(skald_ring::HEALTH_RING, report, (now_ms + offset_ms) as u64).unwrap();
+    }
+    monitor.compare_clocks(&rings, skald_ring::Incarnation { started_ms: 1, random: 1 }, now_ms as u64);
+}
 
-    let end_ms = |alert: &Value| alert["endsAt"].as_str().unwrap().parse::<jiff::Timestamp>().unwrap().as_millisecond();
-    let firing = wait_for("alert", || world.alerts.lock().first().cloned()).await;
-    assert!(end_ms(&firing) as u64 > now_ms + 3_600_000, "{firing}");
-    *world.value.lock() = None;
-    wait_for("end", || world.alerts.lock().iter().position(|it| end_ms(it) <= Clock::system().now_ms())).await;
-    ruler.shutdown().await;
+#[tokio::test]
+async fn a_firing_alert_lasts_by_the_fastest_clock_and_ends_only_by_a_confirmed_one() {
+    const HOUR_MS: i64 = 3_600_000;
+    for offset_ms in [HOUR_MS, -HOUR_MS] {
+        let world = Arc::new(World { value: Mutex::new(Some(7.0)), ..World::default() });
+        let (url, folder) = (world.serve().await, tempfile::tempdir().unwrap());
+        let (member, began_ms) = (Member::new(&Gossip::in_process(Clock::system()), "r"), Clock::system().now_ms());
+        let monitor = member.monitor.clone();
+        hear_clocks(&monitor, &[offset_ms]);
+        let ruler = member.start(&url, config(&url), &folder, Arc::new(MemoryStore::new()), Limits::default()).await;
+        let rules = r#"{name: g, interval: 1s, rules: [{alert: Errors, expr: 'count_over_time({a="b"}[1m]) > 1'}]}"#;
+        assert_eq!(call(&ruler, Method::POST, "/loki/api/v1/rules/n", rules).await.0, 202);
+
+        let end_ms = |it: &Value| it["endsAt"].as_str().unwrap().parse::<jiff::Timestamp>().unwrap().as_millisecond();
+        let firing = wait_for("alert", || world.alerts.lock().first().cloned()).await;
+        assert!(end_ms(&firing) > began_ms + offset_ms.max(0), "{firing}");
+
+        // A rule has one evaluation at a time, so two of these three have been applied.
+        *world.value.lock() = None;
+        let queries = *world.queries.lock();
+        wait_for("evaluations", || (*world.queries.lock() >= queries + 3).then_some(())).await;
+        let (_, alerts) = call(&ruler, Method::GET, "/prometheus/api/v1/alerts", "").await;
+        assert!(alerts.contains(r#""state":"firing""#), "{offset_ms}: {alerts}");
+
+        // With a clear majority, the resolution does not wait for the wrong clock.
+        hear_clocks(&monitor, &[offset_ms, 0]);
+        wait_for("end", || world.alerts.lock().iter().position(|it| end_ms(it) <= Clock::system().now_ms())).await;
+        ruler.shutdown().await;
+    }
 }
 
 #[tokio::test]

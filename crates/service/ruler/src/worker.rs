@@ -76,8 +76,12 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>) {
 }
 
 fn finish(group: &Group, shared: &Shared, evaluated: Evaluated, batch: &mut Batch) {
-    let Evaluated { evaluation, query_time, duration, result, warning } = evaluated;
+    let Evaluated { evaluation, query_time, duration, mut result, warning } = evaluated;
     let now = shared.clock.now_ns();
+    // A wrong clock queries the wrong range. A range in the future has no lines, which would end every alert.
+    if !shared.monitor.is_clock_confirmed(shared.clock.now_ms()) {
+        result.keep_firing(&group.history.lock().progress(evaluation.rule).alerts);
+    }
     let finished = group.history.lock().finish(evaluation, result, now);
     match finished {
         Ok(None) => {}

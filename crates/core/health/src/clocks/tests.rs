@@ -117,6 +117,28 @@ fn the_old_reports_of_crashed_processes_say_nothing() {
 }
 
 #[test]
+fn a_clock_is_confirmed_by_two_thirds_of_the_first_reports_and_not_after_a_jump() {
+    // The errors of the peers, the jump of the own clock after their reports, and the result.
+    for case @ (peers, jump, expect) in [
+        (&[][..], 720, true),
+        (&[0, 720], 0, true),
+        (&[20, -20], 0, true),
+        (&[720], 0, false),
+        (&[-720], 0, false),
+        (&[0, 720, 720], 0, false),
+        (&[0; 5], 720, false),
+        (&[0; 5], -720, false),
+        (&[720; 5], 720, true),
+    ] {
+        let mut observer = Observer::default();
+        assert_eq!(observer.run(1, peers), Ok(()));
+        observer.error = jump;
+        let (now_ms, now) = observer.now();
+        assert_eq!(observer.clocks.is_confirmed(now_ms, now), expect, "{case:?}");
+    }
+}
+
+#[test]
 fn the_spread_awaits_no_verdict() {
     let mut observer = Observer::default();
     assert_eq!((observer.run(1, &[720, -60, 0, 0, 0]), observer.spread()), (Ok(()), (0, 720)));

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use skald_model::Labels;
 use skald_template::Sample;
 
-use crate::{AlertSample, Rule, state::Progress};
+use crate::{AlertSample, AlertSet, AlertState, Rule, state::Progress};
 
 /// The result of evaluating one rule.
 #[derive(Clone, Debug)]
@@ -32,6 +32,17 @@ pub struct Effect {
 }
 
 impl RuleResult {
+    /// Adds the firing ones of `alerts` that the result lacks, so that the result ends none.
+    pub fn keep_firing(&mut self, alerts: &AlertSet) {
+        let Self::Alerts(found) = self else { return };
+        let present: BTreeSet<Labels> = found.iter().map(|sample| sample.labels.clone()).collect();
+        for alert in alerts.iter().filter(|alert| alert.state == AlertState::Firing && !present.contains(&alert.labels))
+        {
+            let (labels, annotations) = (alert.labels.clone(), alert.annotations.clone());
+            found.push(AlertSample { labels, annotations, value: alert.value });
+        }
+    }
+
     /// Applies the result for `time`. `series` are those that the rule recorded last. An error changes nothing.
     pub(super) fn apply(
         self,
