@@ -9,6 +9,7 @@
 //! - `cold` measures queries over lines that lie only in a bucket with a delay.
 //! - `large-tenant` measures listings and counts over the sections of 1 TB a day, without and with summaries.
 //! - `grow` shows how cost scales with the size of a workload.
+//! - `sharing` measures small queries beside large ones, and overloads of many tenants, panels or clients.
 //! - `senders` runs many senders in four protocols at once, and checks for errors, lost lines and growing memory.
 //!
 //! These are not tests. Figures depend on the machine, so quote ratios from one run, with the command used.
@@ -24,6 +25,7 @@ mod process;
 mod push;
 mod senders;
 mod server;
+mod sharing;
 mod storage;
 mod table;
 mod url;
@@ -65,6 +67,8 @@ enum Command {
     LargeTenant(large_tenant::Options),
     /// Start a server, push from many senders in four protocols at once, and check errors, lines and memory.
     Senders(senders::Options),
+    /// Start servers, and measure how each shares its queriers between large and small queries.
+    Sharing(sharing::Options),
     /// Start an object store and a server, and compare the storage engine's figures with their limits.
     Storage(storage::Options),
 }
@@ -84,6 +88,7 @@ async fn main() -> ExitCode {
         Command::Live(options) => live::run(options).await,
         Command::LargeTenant(options) => large_tenant::run(options).await,
         Command::Senders(options) => senders::run(options).await,
+        Command::Sharing(options) => sharing::run(options).await,
         Command::Storage(options) => storage::run(options).await,
     };
     match outcome {

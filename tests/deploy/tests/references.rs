@@ -22,6 +22,9 @@ fn they_are_up_to_date() -> Result<()> {
     Ok(())
 }
 
+/// The names that go in the next release, on purpose. Each has an upgrade step in the changelog.
+const REMOVED: [&str; 1] = ["metric loki_query_scheduler_displaced_tasks counter"];
+
 #[test]
 fn every_name_of_the_last_release_is_kept() -> Result<()> {
     let (released, ours) = (read(names::RELEASED)?, names::all()?);
@@ -30,7 +33,7 @@ fn every_name_of_the_last_release_is_kept() -> Result<()> {
         ensure!(count > 100, "{} has only {count} of the kind {kind}", names::RELEASED);
     }
     let gone = Vec::from_iter(released.lines().filter(|name| !ours.contains(*name)));
-    ensure!(gone.is_empty(), "users of the last release rely on {gone:#?}");
+    ensure!(gone == REMOVED, "users of the last release rely on {gone:#?}");
     Ok(())
 }
 
