@@ -4287,7 +4287,7 @@ pub struct ExecuteRequest {
     /// If the task reads only earlier times and the ingesters miss their quorum, it reads only the bucket.
     #[prost(sfixed64, optional, tag = "110")]
     pub history_before_ns: ::core::option::Option<i64>,
-    /// Absent if the task need not wait for its query to begin, as those of rules and of checks before a query.
+    /// Absent if the task is never paused, as those of rules and of checks before a query.
     #[prost(message, optional, tag = "120")]
     pub ticket: ::core::option::Option<QueryTicket>,
 }
@@ -4297,10 +4297,10 @@ pub struct QueryTicket {
     /// Random. The request ID would not do, because clients can choose it.
     #[prost(fixed64, tag = "1")]
     pub id: u64,
-    /// Whether an outcome has said so, or the response has begun. Such a query is never refused.
+    /// Whether an outcome has said so, or the response has begun. Such a query is never paused or rejected.
     #[prost(bool, tag = "2")]
     pub has_begun: bool,
-    /// Milliseconds after which the query is refused if it has not begun. If absent, it waits until its deadline.
+    /// Milliseconds after which the query is rejected if it still waits for its turn. If absent, it waits until its deadline.
     #[prost(uint64, optional, tag = "3")]
     pub refuse_after_ms: ::core::option::Option<u64>,
 }
@@ -4330,12 +4330,12 @@ pub struct WorkerReady {
     /// Whether it can read the bucket. A sick querier gets no tasks while a well one is connected. Absent means well.
     #[prost(bool, optional, tag = "60")]
     pub is_well: ::core::option::Option<bool>,
-    /// Tasks that its memory can hold, including those that wait. 0: it takes only one task for each CPU slot, and sends no TaskStates.
+    /// Tasks that its memory can hold, including those that wait.
     #[prost(uint32, tag = "85")]
     pub admission_permits: u32,
 }
 /// The querier's tasks that differ from a new one. Sent whenever that changes.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TaskStates {
     /// They wait for the bucket or for another process, and need no CPU slot.
     #[prost(uint64, repeated, tag = "1")]
@@ -4343,6 +4343,12 @@ pub struct TaskStates {
     /// They have taken longer than those of a small query do.
     #[prost(uint64, repeated, tag = "2")]
     pub long: ::prost::alloc::vec::Vec<u64>,
+    /// The CPU time of each task so far.
+    #[prost(map = "uint64, uint64", tag = "130")]
+    pub cpu_ns: ::std::collections::HashMap<u64, u64>,
+    /// The querier has no room for further tasks beside these. So it pauses none, and lists none as waiting or long.
+    #[prost(bool, tag = "131")]
+    pub is_full: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TaskDone {
@@ -4350,10 +4356,13 @@ pub struct TaskDone {
     pub id: u64,
     #[prost(message, optional, tag = "2")]
     pub outcome: ::core::option::Option<TaskOutcome>,
+    /// The CPU time of the whole task.
+    #[prost(uint64, tag = "130")]
+    pub cpu_ns: u64,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SchedulerMessage {
-    #[prost(oneof = "scheduler_message::Message", tags = "1, 2")]
+    #[prost(oneof = "scheduler_message::Message", tags = "1, 2, 130")]
     pub message: ::core::option::Option<scheduler_message::Message>,
 }
 /// Nested message and enum types in `SchedulerMessage`.
@@ -4365,7 +4374,15 @@ pub mod scheduler_message {
         /// The caller has cancelled the task.
         #[prost(message, tag = "2")]
         Cancel(super::TaskCancel),
+        #[prost(message, tag = "130")]
+        Paused(super::PausedTasks),
     }
+}
+/// The tasks that get no CPU time until the next such message, because other queries have their turn.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PausedTasks {
+    #[prost(uint64, repeated, tag = "1")]
+    pub ids: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TaskStart {
@@ -4551,7 +4568,7 @@ pub struct TaskOutcome {
     /// All omissions of the tenant, also at times that the task has not read. An export announces them with its first page.
     #[prost(message, repeated, tag = "110")]
     pub omissions: ::prost::alloc::vec::Vec<Omission>,
-    /// Whether the query has begun, for the tickets of its later tasks. Set by the scheduler.
+    /// Whether the query runs to its end, for the tickets of its later tasks. Set by the scheduler.
     #[prost(bool, tag = "120")]
     pub has_begun: bool,
     #[prost(oneof = "task_outcome::Outcome", tags = "8, 2, 3, 4, 5, 7, 9")]

@@ -122,7 +122,8 @@ mod tests {
         for (bytes, is_error) in [(1 << 20, false), (MESSAGE_BYTES_MAX, true)] {
             let lines = Outcome::Log(pb::LogOutcome { entries: vec![0; bytes].into(), ..Default::default() });
             let outcome = Some(pb::TaskOutcome { outcome: Some(lines), ..Default::default() });
-            let sent = within_limit(pb::WorkerMessage { message: Some(Done(pb::TaskDone { id: 1, outcome })) });
+            let sent =
+                within_limit(pb::WorkerMessage { message: Some(Done(pb::TaskDone { id: 1, outcome, cpu_ns: 0 })) });
             assert_eq!(sent.encoded_len() < 1000, is_error);
         }
     }
