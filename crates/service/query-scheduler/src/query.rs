@@ -33,9 +33,9 @@ impl QueryId {
 pub(crate) enum Phase {
     /// In the first half of its timeout, the query can be paused.
     Pausable,
-    /// The query was running at half its timeout, and runs to its end.
+    /// The query had its turn at half its timeout, and runs to its end.
     Admitted,
-    /// The query was waiting at half its timeout.
+    /// The query had no turn at half its timeout.
     Rejected,
     /// A rule, a check or a started export. The query is never paused, and makes no other query pause.
     Exempt,

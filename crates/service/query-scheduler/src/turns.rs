@@ -16,8 +16,10 @@ use crate::query::{LARGE_FROM, Phase, Position, Query, QueryId};
 /// This many queries have their turn, however large they are. So two tenants cannot keep a third waiting.
 const TURNS_MIN: u32 = 3;
 
-/// Time for which a large query without a task is remembered. Its frontend may be about to send the next task.
-const REMEMBERED_FOR: Duration = Duration::from_secs(1);
+/// Time for which a query without a task is remembered, since its frontend may be about to send the next task. Small
+/// queries are many, and their results are merged quickly.
+const LARGE_REMEMBERED_FOR: Duration = Duration::from_secs(1);
+const SMALL_REMEMBERED_FOR: Duration = Duration::from_millis(50);
 
 /// The allowances together are this fraction of the slots' time within a timeout, since the work of a rejected query is
 /// lost. With 4 slots and a timeout of 60 s, they are 2.4 s.
@@ -33,7 +35,10 @@ pub(crate) type Queries = BTreeMap<QueryId, Query>;
 
 /// Sets [`Query::has_turn`] and [`Query::running_max`] for queriers that have `slots`, and forgets ended queries.
 pub(crate) fn assign(queries: &mut Queries, slots: u32, now: Instant) {
-    queries.retain(|_, query| query.tasks > 0 || (query.is_large && now < query.last_task_ended_at + REMEMBERED_FOR));
+    queries.retain(|_, query| {
+        let remembered_for = if query.is_large { LARGE_REMEMBERED_FOR } else { SMALL_REMEMBERED_FOR };
+        query.tasks > 0 || now < query.last_task_ended_at + remembered_for
+    });
     let mut line = Vec::new();
     for query in queries.values_mut() {
         match query.phase {

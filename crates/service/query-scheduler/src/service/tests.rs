@@ -190,6 +190,10 @@ async fn a_sick_querier_gives_its_tasks_up_and_gets_new_ones_once_it_is_well() {
     assert_eq!(sick.receive().await, scheduler_message::Message::Cancel(pb::TaskCancel { id }));
     assert_eq!(well.task().await.0, id);
 
+    let mut other = Box::pin(scheduler.execute(request("takes the reserved permit")));
+    assert!(futures::poll!(&mut other).is_pending());
+    well.task().await;
+
     // Its report of the cancelled task is no outcome.
     sick.finish(id).await;
     sick.announce("sick", 4, true).await;

@@ -25,7 +25,7 @@ impl State {
         };
         let query = self.queries.get_mut(&task.query).expect("a query is known while it has a task");
         if query.phase == Phase::Pausable {
-            if query.has_turn || (query.running_max > 0 && query.running > 0) {
+            if query.has_turn {
                 query.phase = Phase::Admitted;
             } else {
                 query.phase = Phase::Rejected;

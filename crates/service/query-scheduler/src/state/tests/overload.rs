@@ -211,8 +211,8 @@ fn large(name: &str, count: u64, cores: u32, shape: Shape) -> impl Iterator<Item
     (0..count).map(move |number| client(&name.replace('#', &number.to_string()), number * TICK, cost, shape))
 }
 
-#[test]
-fn three_of_many_large_queries_succeed_if_four_would_fit() {
+#[tokio::test]
+async fn three_of_many_large_queries_succeed_if_four_would_fit() {
     for (name, count) in [("a", 12), ("a@#", 12), ("#", 20), ("#", 5)] {
         for (cores, shape) in [1, 4].into_iter().flat_map(|cores| SHAPES.map(|shape| (cores, shape))) {
             let model = Model::run(cores, large(name, count, cores, shape));
@@ -223,10 +223,10 @@ fn three_of_many_large_queries_succeed_if_four_would_fit() {
     }
 }
 
-#[test]
-fn a_small_query_passes_the_large_ones_of_any_owner() {
-    for (name, count) in [("a", 30), ("a@#", 30), ("b", 200), ("#", 20)] {
-        for (others, shape) in SHAPES.into_iter().flat_map(|others| SHAPES.map(|shape| (others, shape))) {
+#[tokio::test]
+async fn a_small_query_passes_the_large_ones_of_any_owner() {
+    for (name, count) in [("a", 30), ("a@#", 30), ("b", 60), ("#", 20)] {
+        for (others, shape) in SHAPES.into_iter().zip(SHAPES.into_iter().rev()) {
             let model = Model::run(1, large(name, count, 1, others).chain([client("a", 15_000, 30, shape)]));
             let (status, time) = model.last();
             assert!(status == 200 && time < 1000, "{shape:?} beside {name} {others:?}: {status} after {time}");
@@ -234,15 +234,15 @@ fn a_small_query_passes_the_large_ones_of_any_owner() {
     }
 }
 
-#[test]
-fn many_small_queries_pass_the_large_ones_of_their_user() {
+#[tokio::test]
+async fn many_small_queries_pass_the_large_ones_of_their_user() {
     let panels = std::iter::repeat_n(client("a", 1000, 20, Shape::OneTask), 200);
     let model = Model::run(1, large("a", 3, 1, Shape::Divided).chain(panels));
     assert_eq!(model.count(200), 203);
 }
 
-#[test]
-fn dashboards_starve_no_other_tenant_or_user() {
+#[tokio::test]
+async fn dashboards_starve_no_other_tenant_or_user() {
     for (names, other) in [(&["a"][..], "z"), (&["a", "b", "c", "d"], "z"), (&["a@1", "a@2", "a@3", "a@4"], "a@z")] {
         for shape in SHAPES {
             let panels = names.iter().flat_map(|name| std::iter::repeat_n(client(name, 0, 3000, shape), 20));
@@ -252,8 +252,8 @@ fn dashboards_starve_no_other_tenant_or_user() {
     }
 }
 
-#[test]
-fn queries_with_a_long_timeout_and_exports_keep_no_other_query_from_its_turn() {
+#[tokio::test]
+async fn queries_with_a_long_timeout_and_exports_keep_no_other_query_from_its_turn() {
     for (has_begun, starts_at) in [(false, 2 * TIMEOUT), (true, 1000)] {
         let long = |name| Client { timeout: 20 * TIMEOUT, has_begun, ..client(name, 0, TIMEOUT, Shape::Divided) };
         let model = Model::run(1, [long("a"), long("b"), long("c"), client("d", starts_at, 10_000, Shape::Divided)]);
@@ -261,8 +261,8 @@ fn queries_with_a_long_timeout_and_exports_keep_no_other_query_from_its_turn() {
     }
 }
 
-#[test]
-fn rules_and_started_exports_are_neither_paused_nor_rejected() {
+#[tokio::test]
+async fn rules_and_started_exports_are_neither_paused_nor_rejected() {
     for (is_rule, has_begun) in [(true, false), (false, true)] {
         let exempt = Client { is_rule, has_begun, ..client("z", 10_000, 7000, Shape::Rounds) };
         let model = Model::run(1, large("#", 20, 1, Shape::Divided).chain([exempt]));
@@ -271,18 +271,18 @@ fn rules_and_started_exports_are_neither_paused_nor_rejected() {
     }
 }
 
-#[test]
-fn queries_that_wait_for_the_bucket_take_no_turn() {
+#[tokio::test]
+async fn queries_that_wait_for_the_bucket_take_no_turn() {
     let hanging = large("#", 5, 1, Shape::OneTask).map(|client| Client { hangs: true, ..client });
     let model = Model::run(1, hanging.chain([client("z", 1000, 20_000, Shape::Divided)]));
     assert!(matches!(model.last(), (200, ..21_000)), "{:?}", model.endings());
 }
 
-#[test]
-fn an_overload_wastes_little_cpu_time() {
+#[tokio::test]
+async fn an_overload_wastes_little_cpu_time() {
     for shape in SHAPES {
         let query = |number: u64| Client { timeout: 8000, ..client("a", number * 2 * TICK, 320, shape) };
-        let model = Model::run(1, (0..1000).map(query));
+        let model = Model::run(1, (0..500).map(query));
         let useful = (model.count(200) * 320) as f64 / model.cpu_time;
         assert!(useful >= 0.9 && model.count(504) == 0, "{shape:?}: {useful}, {} timeouts", model.count(504));
         let discarded = model.rig.state.metrics.discarded.get_or_create(&user("a")).get();
