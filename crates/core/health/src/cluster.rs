@@ -1,8 +1,9 @@
 //! The state of the whole cluster as one process sees it, for `/status` and `skaldctl status`.
 //!
 //! `members` finds the processes in the rings. The caller asks each for its [`Description`]. `rows` gives each process its
-//! problems, and `verdict` names the one that is most likely the cause of the others.
+//! problems. `verdict` names the one that is most likely the cause of the others, with the `consequences` for users.
 
+mod consequences;
 mod fault;
 mod members;
 mod rows;

@@ -73,7 +73,7 @@ impl Dependency {
     pub const fn effect(self) -> &'static str {
         match self {
             Self::Kafka => "this process cannot consume from Kafka, so lines may arrive late",
-            Self::WalDisk => "this ingester has no room for its WAL, and refuses pushes",
+            Self::WalDisk => "this ingester has no room for its WAL, and rejects pushes",
             Self::Clock => "the clocks of this process and others disagree, so lines and alerts may get wrong times",
             Self::Receivers => "this ruler cannot reach Alertmanager or the webhook, and tries through other rulers",
             Self::BucketWrites => "this process cannot write to the object store, so flushes and compaction wait",

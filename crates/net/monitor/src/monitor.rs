@@ -184,8 +184,8 @@ impl Monitor {
         let missing = self.0.missing_zones.load(Relaxed);
         (missing > 0).then(|| {
             format!(
-                "The ingesters are in too few zones: common.replication_factor needs {missing} more. Lines get fewer \
-                 replicas, and pushes can fail whenever an ingester restarts. Start ingesters in more zones."
+                "The ingesters are in too few zones (common.replication_factor needs {missing} more), so lines get fewer \
+                 replicas, and pushes can fail whenever an ingester restarts."
             )
         })
     }

@@ -67,7 +67,7 @@ impl Fault {
             Self::Avoided => "cannot run the query scheduler's probes",
             Self::CrashLoop => "cannot stay running",
             Self::NotReady => "cannot become ready",
-            Self::RejectedFiles => "cannot load a changed file",
+            Self::RejectedFiles => "cannot reload settings or rules",
             // These belong to no process.
             Self::MissingRole | Self::TooFewIngesters | Self::TooFewZones => "",
         }

@@ -6,7 +6,7 @@ use skald_ring::{COMPACTOR_RING, HEALTH_RING, INGESTER_RING, Incarnation, Instan
 
 use super::{
     ClusterState::{Changing, Failing, Ok},
-    fault::CAUSES_FIRST,
+    fault::{CAUSES_FIRST, Fault},
     *,
 };
 use crate::{Dependency, ProcessHealth, ProcessIdentity, Work};
@@ -324,9 +324,45 @@ fn the_verdict_names_the_cause_and_not_its_consequences() {
     cluster.fail(&["querier-0", "querier-1", "index-gateway-0", "compactor-0"], Dependency::BucketReads);
     cluster.expect(
         Failing,
-        "compactor-0, index-gateway-0, querier-0 and 1 more cannot read the object store (why), so queries \
-         fail, compaction waits and new lines stay in the WAL until its disk is full; see SkaldDependencyFails in the runbooks.",
+        "compactor-0, index-gateway-0, querier-0 and 1 more cannot read the object store (why), and there are further \
+         faults, so queries fail, compaction waits and new lines stay in the WAL until its disk is full; see \
+         SkaldDependencyFails in the runbooks.",
     );
+}
+
+#[test]
+fn a_mild_fault_does_not_hide_an_outage() {
+    let mild: [fn(&mut Cluster); 5] = [
+        |cluster| _ = cluster.kill("querier-0"),
+        |cluster| _ = cluster.kill("compactor-0"),
+        |cluster| cluster.stop("compactor-0"),
+        |cluster| cluster.fail(&["querier-0"], Dependency::Clock),
+        |cluster| cluster.fail(&["ingester-1"], Dependency::WalDisk),
+    ];
+    for (names, dependency) in [
+        (&["index-gateway-0"][..], Dependency::BucketReads),
+        (&["ingester-0", "ingester-2"], Dependency::WalDisk),
+        (&["distributor-0", "distributor-1"], Dependency::Ingesters),
+        (&["query-frontend-0"], Dependency::Schedulers),
+    ] {
+        for cause in mild {
+            let mut cluster = Cluster::new();
+            cause(&mut cluster);
+            cluster.pass(70);
+            cluster.fail(names, dependency);
+            let verdict = cluster.status().verdict;
+            let predicate = Fault::Dependency(dependency).predicate();
+            assert!(verdict.starts_with(names[0]) && verdict.contains(predicate), "{verdict}");
+        }
+    }
+}
+
+#[test]
+fn a_fault_is_not_blamed_for_the_consequences_of_another() {
+    let mut cluster = Cluster::new();
+    cluster.fail(&["querier-0"], Dependency::Clock);
+    cluster.fail(&["compactor-0"], Dependency::BucketWrites);
+    assert!(cluster.status().verdict.contains("the time (why), and there are further faults, so compaction waits; "));
 }
 
 #[test]

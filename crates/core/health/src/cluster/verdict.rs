@@ -1,11 +1,12 @@
 //! The one sentence: what fails, in which process, what users notice, and the section of the runbooks.
 
-use std::collections::BTreeSet;
+use std::borrow::Borrow;
 
 use skald_ring::State;
 
 use super::{
     ClusterState, ClusterStatus, Member, Observations, Roles,
+    consequences::{Consequences, Damage, mild_consequence},
     fault::{CAUSES_FIRST, Fault},
     one_line,
     rows::{Readiness, Row},
@@ -15,9 +16,15 @@ use crate::{Dependency, Timing};
 /// Number of processes that the sentence names.
 const NAMED_MAX: usize = 3;
 
-const PUSHES_FAIL: &str = "pushes fail";
-const QUERIES_FAIL: &str = "queries fail";
-const OLD_QUERIES_FAIL: &str = "queries of flushed lines fail";
+/// A fault that the cluster has.
+struct Finding<'a> {
+    fault: Fault,
+    /// What fails, and in which processes.
+    text: String,
+    affected: Vec<&'a Row<'a>>,
+    /// What users would notice if all other processes were healthy.
+    own: Consequences,
+}
 
 struct Cluster<'a> {
     observations: &'a Observations,
@@ -47,7 +54,7 @@ pub(super) fn of(observations: &Observations, rows: &[Row<'_>], timing: &Timing)
     let has_just_left = left_ingesters(observations).any(|member| member.silence <= timing.restart);
     let lacks_ingesters = missing_ingesters > 0 && !is_new && !has_just_left;
     let cluster = Cluster { observations, rows, missing, overdue, missing_ingesters, lacks_ingesters };
-    let (state, verdict, runbook) = match cluster.cut_off().or_else(|| cluster.first_fault()) {
+    let (state, verdict, runbook) = match cluster.cut_off().or_else(|| cluster.main_fault()) {
         Some((text, runbook)) => {
             (ClusterState::Failing, format!("{text}; see {runbook} in the runbooks."), Some(runbook))
         }
@@ -85,109 +92,57 @@ impl Cluster<'_> {
         Some((text, Fault::Dependency(Dependency::Gossip).runbook(own.member.roles)))
     }
 
-    fn first_fault(&self) -> Option<(String, &'static str)> {
-        CAUSES_FIRST.into_iter().find_map(|fault| {
-            let affected: Vec<_> = self.rows.iter().filter(|row| row.cause(fault).is_some()).collect();
-            let roles = affected.iter().fold(Roles::default(), |all, row| all | row.member.roles);
-            let text = match fault {
-                Fault::TooFewZones => one_line(self.observations.zone_problem.as_deref()?),
-                Fault::TooFewIngesters if self.lacks_ingesters => {
-                    let last = left_ingesters(self.observations).min_by_key(|member| member.silence);
-                    let since = last.and_then(|it| it.name.as_ref()).map_or_else(String::new, |name| format!(" since {name} left"));
-                    let (needed, consequences) = (self.observations.ring.replication_factor, self.consequences(fault, &[]));
-                    let running = needed - self.missing_ingesters;
-                    format!("The ring has {running} of the {needed} ingesters that common.replication_factor needs{since}, so {consequences}")
-                }
-                Fault::MissingRole if self.overdue != Roles::default() => {
-                    let roles = list(self.overdue.names().map(str::to_owned).collect());
-                    format!("No process runs the {roles}, so {}", self.consequences(fault, &[]))
-                }
-                _ => {
-                    let first = affected.first()?;
-                    let cause = match affected.iter().all(|row| row.cause(fault) == first.cause(fault)) {
-                        true => first.cause(fault)?.to_owned(),
-                        false => format!("{}: {}", first.name(), first.cause(fault)?),
-                    };
-                    let (names, consequences) = (names(&affected), self.consequences(fault, &affected));
-                    format!("{names} {} ({cause}), so {consequences}", fault.predicate())
-                }
-            };
-            Some((text, fault.runbook(roles)))
-        })
+    /// Faults may be unrelated, like a crashed compactor and an outage of the bucket. So the first one that makes pushes or
+    /// queries fail is named, and otherwise the first one.
+    fn main_fault(&self) -> Option<(String, &'static str)> {
+        let found = CAUSES_FIRST.into_iter().filter_map(|fault| self.finding(fault));
+        let Finding { fault, text, affected, own } = found.min_by_key(|finding| !finding.own.fail_requests())?;
+        let roles = affected.iter().fold(Roles::default(), |all, row| all | row.member.roles);
+        if fault == Fault::TooFewZones {
+            return Some((text, fault.runbook(roles)));
+        }
+        let all = self.consequences(&Vec::from_iter(self.rows), self.overdue, self.lacks_ingesters);
+        let others = if all == own { "" } else { ", and there are further faults" };
+        let consequences = if all.0.is_empty() { mild_consequence(fault, roles).to_owned() } else { list(all.0) };
+        Some((format!("{text}{others}, so {consequences}"), fault.runbook(roles)))
     }
 
-    /// What users notice of all faults together, and of `fault` in the `affected` processes.
-    fn consequences(&self, fault: Fault, affected: &[&Row<'_>]) -> String {
-        let mut texts: Vec<&str> = self.of_ingesters().into_iter().collect();
-        let expected = self.rows.iter().fold(self.overdue, |all, row| all | row.member.roles);
-        for role in expected.each().filter(|role| *role != Roles::INGESTER) {
-            let runners = self.rows.iter().filter(|row| row.member.roles.overlaps(role));
-            if !runners.clone().all(|row| is_stopped(row, role)) {
-                continue;
+    /// Returns `None` unless the cluster has this fault.
+    fn finding(&self, fault: Fault) -> Option<Finding<'_>> {
+        let affected: Vec<_> = self.rows.iter().filter(|row| row.cause(fault).is_some()).collect();
+        let text = match fault {
+            Fault::TooFewZones => one_line(self.observations.zone_problem.as_deref()?),
+            Fault::TooFewIngesters if self.lacks_ingesters => {
+                let last = left_ingesters(self.observations).min_by_key(|member| member.silence);
+                let since =
+                    last.and_then(|it| it.name.as_ref()).map_or_else(String::new, |name| format!(" since {name} left"));
+                let needed = self.observations.ring.replication_factor;
+                let running = needed - self.missing_ingesters;
+                format!("The ring has {running} of the {needed} ingesters that common.replication_factor needs{since}")
             }
-            let is_only = |dependencies: &[Dependency]| {
-                let is_listed = |fault: Fault| dependencies.iter().any(|listed| fault == Fault::Dependency(*listed));
-                let has_no_other = |row: &Row<'_>| {
-                    row.faults.iter().all(|(fault, _)| is_listed(*fault) || !fault.stops().overlaps(role))
+            Fault::MissingRole if self.overdue != Roles::default() => {
+                format!("No process runs the {}", list(self.overdue.names().collect()))
+            }
+            _ => {
+                let first = affected.first()?;
+                let cause = match affected.iter().all(|row| row.cause(fault) == first.cause(fault)) {
+                    true => first.cause(fault)?.to_owned(),
+                    false => format!("{}: {}", first.name(), first.cause(fault)?),
                 };
-                runners.clone().any(|row| row.readiness == Readiness::Ready && has_no_other(row))
-            };
-            texts.push(match role {
-                Roles::DISTRIBUTOR => PUSHES_FAIL,
-                Roles::COMPACTOR => "compaction waits",
-                Roles::RULER if is_only(&[Dependency::BucketReads]) => "rules that read flushed lines fail",
-                Roles::RULER if is_only(&[Dependency::Receivers, Dependency::Relay]) => "alerts are not delivered",
-                Roles::RULER => "rules are not evaluated",
-                Roles::KAFKA => "records wait in Kafka",
-                _ if is_only(&[Dependency::BucketReads]) => OLD_QUERIES_FAIL,
-                _ => QUERIES_FAIL,
-            });
-        }
-        if texts.contains(&QUERIES_FAIL) {
-            texts.retain(|text| *text != OLD_QUERIES_FAIL);
-        }
-        let cannot_flush = |row: &Row<'_>| {
-            row.member.roles.overlaps(Roles::INGESTER)
-                && row.cause(Fault::Dependency(Dependency::BucketWrites)).is_some()
-        };
-        if self.rows.iter().any(cannot_flush) && !texts.contains(&PUSHES_FAIL) {
-            texts.push("new lines stay in the WAL until its disk is full");
-        }
-        if texts.contains(&"pushes and queries can fail") {
-            texts.retain(|text| ![PUSHES_FAIL, QUERIES_FAIL, OLD_QUERIES_FAIL].contains(text));
-        }
-        let mut seen = BTreeSet::new();
-        texts.retain(|text| seen.insert(*text));
-        if !texts.is_empty() {
-            return list(texts.into_iter().map(str::to_owned).collect());
-        }
-        let has_ingester =
-            fault == Fault::TooFewIngesters || affected.iter().any(|row| row.member.roles.overlaps(Roles::INGESTER));
-        match fault {
-            Fault::Dependency(Dependency::Clock) => "whatever depends on the current time may be early or late",
-            Fault::RejectedFiles => "the last valid version stays in effect",
-            _ if has_ingester && fault.stops().overlaps(Roles::INGESTER) => {
-                "some lines have fewer replicas, which users do not notice yet"
+                format!("{} {} ({cause})", names(&affected), fault.predicate())
             }
-            _ => "other processes do the work, and users should notice little",
-        }
-        .to_owned()
+        };
+        let overdue = if fault == Fault::MissingRole { self.overdue } else { Roles::default() };
+        let is_of_ingesters =
+            fault == Fault::TooFewIngesters || affected.iter().any(|row| row.member.roles.overlaps(Roles::INGESTER));
+        let own = self.consequences(&affected, overdue, self.lacks_ingesters && is_of_ingesters);
+        Some(Finding { fault, text, affected, own })
     }
 
-    /// What users notice if more ingesters or zones fail than replication tolerates.
-    fn of_ingesters(&self) -> Option<&'static str> {
-        let ring = &self.observations.ring;
-        let absent = if self.lacks_ingesters { self.missing_ingesters } else { 0 };
-        let exceeds_tolerance = |is_lost: &dyn Fn(&Row<'_>) -> bool| {
-            let lost = self.rows.iter().filter(|row| row.member.roles.overlaps(Roles::INGESTER) && is_lost(row));
-            let domains = lost.map(|row| if ring.zone_awareness { &row.member.instance.zone } else { row.name() });
-            domains.collect::<BTreeSet<&str>>().len() + absent > ring.replication_factor.saturating_sub(ring.quorum())
-        };
-        let is_down = |row: &Row<'_>| row.cause(Fault::Unreachable).or(row.cause(Fault::NotReady)).is_some();
-        if self.overdue.overlaps(Roles::INGESTER) || exceeds_tolerance(&is_down) {
-            return Some("pushes and queries can fail");
-        }
-        exceeds_tolerance(&|row| is_stopped(row, Roles::INGESTER)).then_some("pushes can fail")
+    fn consequences(&self, faulty: &[&Row<'_>], missing_roles: Roles, lacks_ingesters: bool) -> Consequences {
+        let missing_ingesters = if lacks_ingesters { self.missing_ingesters } else { 0 };
+        Damage { ring: &self.observations.ring, rows: self.rows, faulty, missing_roles, missing_ingesters }
+            .consequences()
     }
 
     /// Describes the processes that start or stop.
@@ -206,10 +161,7 @@ impl Cluster<'_> {
             }
         }
         if self.missing != Roles::default() {
-            texts.push(format!(
-                "no process runs the {} at the moment",
-                list(self.missing.names().map(str::to_owned).collect())
-            ));
+            texts.push(format!("no process runs the {} at the moment", list(self.missing.names().collect())));
         }
         if self.missing_ingesters > 0 && !self.missing.overlaps(Roles::INGESTER) {
             texts.push("the ring has fewer ingesters than common.replication_factor at the moment".to_owned());
@@ -223,12 +175,6 @@ fn left_ingesters(observations: &Observations) -> impl Iterator<Item = &Member> 
     members.filter(|member| member.ingester == Some(State::Left))
 }
 
-fn is_stopped(row: &Row<'_>, role: Roles) -> bool {
-    // A load balancer sends no request to an unready process.
-    let gets_no_request = row.readiness == Readiness::NotReady && role.overlaps(Roles::DISTRIBUTOR | Roles::FRONTEND);
-    gets_no_request || row.faults.iter().any(|(fault, _)| fault.stops().overlaps(role))
-}
-
 fn names(rows: &[&Row<'_>]) -> String {
     let name = |row: &&Row<'_>| match &row.member.name {
         Some(name) => name.clone(),
@@ -239,9 +185,10 @@ fn names(rows: &[&Row<'_>]) -> String {
 }
 
 /// `a, b and c`
-fn list(mut items: Vec<String>) -> String {
+fn list<T: Borrow<str>>(mut items: Vec<T>) -> String {
     match items.pop() {
-        Some(last) if !items.is_empty() => format!("{} and {last}", items.join(", ")),
-        last => last.unwrap_or_default(),
+        Some(last) if !items.is_empty() => format!("{} and {}", items.join(", "), last.borrow()),
+        Some(only) => only.borrow().to_owned(),
+        None => String::new(),
     }
 }
