@@ -142,6 +142,7 @@ tests:
   - interval: 1m
     input_series:
       - {series: 'skald_dependency_up{namespace="disk", instance="10.0.0.7:3100", dependency="wal_disk"}', values: 0x30}
+      - {series: 'skald_ingester_info{namespace="disk", instance="10.0.0.7:3100", ingester="10.0.0.7:9095", member="a"}', values: 1x30}
       - {series: 'loki_ingester_wal_disk_usage_percent{namespace="disk", instance="10.0.0.7:3100"}', values: 100x30}
       - {series: 'loki_ingester_flush_queue_length{namespace="disk", instance="10.0.0.7:3100"}', values: 9x30}
       - {series: 'loki_distributor_ingester_appends_total{namespace="disk", ingester="10.0.0.7:9095"}', values: 0+60x30}
@@ -201,6 +202,10 @@ tests:
       - {series: 'loki_ring_members{namespace="plain", name="ingester", state="Unhealthy"}', values: 1x6}
       - {series: 'skald_query_scheduler_ejected_queriers{job="scheduler", pod="a"}', values: 1x6}
       - {series: 'skald_query_scheduler_ejected_queriers{job="scheduler", pod="b"}', values: 1x6}
+      - {series: 'skald_query_scheduler_ejected_querier{job="scheduler", pod="a", querier="querier-1"}', values: 1x6}
+      - {series: 'skald_query_scheduler_ejected_querier{job="scheduler", pod="b", querier="querier-1"}', values: 1x6}
+      - {series: 'skald_query_scheduler_ejected_querier{job="scheduler", pod="b", querier="recovered"}', values: 1 stale}
+      - {series: 'skald_query_scheduler_ejected_queriers{job="old"}', values: 2x6}
     alert_rule_test:
       - alertname: SkaldIngesterDiskFilling
         eval_time: 20m
@@ -227,15 +232,20 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: scheduler}
             exp_annotations:
-              summary: scheduler avoids a querier after failed or slow probes
-              description: The other queriers take over, so queries may be slower. `skaldctl status` names the querier. Check its CPU, its memory and the network to it.
+              summary: 'A query scheduler avoids a querier after failed or slow probes: querier-1'
+              description: &avoided The other queriers take over, so queries may be slower. Check the CPU and the memory of that querier, and the network to it.
               runbook: docs/runbooks.md#skaldquerierisavoided
-  # Prometheus has lost the first ingester too. Two others share a host.
+          - exp_labels: {severity: warning, job: old}
+            exp_annotations:
+              summary: A query scheduler avoids 2 queriers after failed or slow probes
+              description: *avoided
+              runbook: docs/runbooks.md#skaldquerierisavoided
+  # Prometheus has lost the first ingester too. Two others have had one address.
   - interval: 1m
     input_series:
-      - {series: 'loki_ingester_wal_bytes_in_use{namespace="logs", instance="10.0.0.7:3100", pod="ingester-0"}', values: 1 stale}
-      - {series: 'loki_ingester_wal_bytes_in_use{namespace="logs", instance="10.0.0.70:3100", pod="ingester-1"}', values: 1x30}
-      - {series: 'loki_ingester_wal_bytes_in_use{namespace="logs", instance="10.0.0.70:3101", pod="ingester-2"}', values: 1x30}
+      - {series: 'skald_ingester_info{namespace="logs", ingester="10.0.0.7:9095", member="ingester-0"}', values: 1 stale}
+      - {series: 'skald_ingester_info{namespace="logs", ingester="10.0.0.70:9095", member="ingester-1"}', values: 1 stale}
+      - {series: 'skald_ingester_info{namespace="logs", ingester="10.0.0.70:9095", member="ingester-2"}', values: _ 1x29}
       - {series: 'loki_distributor_ingester_appends_total{namespace="logs", ingester="10.0.0.7:9095"}', values: 0+60x30}
       - {series: 'loki_distributor_ingester_append_failures_total{namespace="logs", ingester="10.0.0.7:9095"}', values: 0+60x30}
       - {series: 'loki_distributor_ingester_appends_total{namespace="logs", ingester="10.0.0.70:9095"}', values: 0+60x30}
@@ -251,3 +261,44 @@ tests:
               runbook: docs/runbooks.md#skaldingesterappendsfail
           - exp_labels: {severity: warning, namespace: logs, ingester: '10.0.0.70:9095'}
             exp_annotations: {summary: '50 % of the writes to 10.0.0.70:9095 fail', description: *appends, runbook: docs/runbooks.md#skaldingesterappendsfail}
+  # Outside Kubernetes: no namespace, no pod, one job, and targets by name. Two ingesters share a host, and one has a full disk.
+  - interval: 1m
+    input_series:
+      - {series: 'skald_ingester_info{job="skald", instance="db1:3100", ingester="10.0.0.7:9095", member="full"}', values: 1x30}
+      - {series: 'skald_ingester_info{job="skald", instance="db1:3101", ingester="10.0.0.7:9096", member="cut-off"}', values: 1x30}
+      - {series: 'skald_dependency_up{job="skald", instance="db1:3100", dependency="wal_disk"}', values: 0x30}
+      - {series: 'skald_dependency_up{job="skald", instance="db1:3101", dependency="wal_disk"}', values: 1x30}
+      - {series: 'loki_distributor_ingester_appends_total{ingester="10.0.0.7:9095"}', values: 0+60x30}
+      - {series: 'loki_distributor_ingester_append_failures_total{ingester="10.0.0.7:9095"}', values: 0+60x30}
+      - {series: 'loki_distributor_ingester_appends_total{ingester="10.0.0.7:9096"}', values: 0+60x30}
+      - {series: 'loki_distributor_ingester_append_failures_total{ingester="10.0.0.7:9096"}', values: 0+60x30}
+      - {series: 'skald_index_gateway_views_total{job="skald", instance="db1:3102"}', values: 0+60x30}
+      - {series: 'skald_index_gateway_view_failures_total{job="skald", instance="db1:3102"}', values: 0+0x30}
+      - {series: 'skald_index_gateway_views_total{job="skald", instance="db2:3102"}', values: 0+60x30}
+      - {series: 'skald_index_gateway_view_failures_total{job="skald", instance="db2:3102"}', values: 0+60x30}
+      - {series: 'skald_ruler_load_failures_total{job="skald", instance="db2:3103"}', values: 0+1x30}
+      - {series: 'loki_ruler_config_last_reload_successful{job="skald", instance="db1:3103", user="shop"}', values: 0x30}
+    alert_rule_test:
+      - alertname: SkaldIngesterAppendsFail
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, ingester: '10.0.0.7:9096'}
+            exp_annotations: {summary: 100 % of the writes to cut-off fail, description: *appends, runbook: docs/runbooks.md#skaldingesterappendsfail}
+      - alertname: SkaldIndexGatewayFails
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: skald, instance: 'db2:3102'}
+            exp_annotations:
+              summary: 100 % of the requests to the index gateway db2:3102 fail
+              description: The queries that depend on them fail too. Usually the index gateway cannot read the object store.
+              runbook: docs/runbooks.md#skaldindexgatewayfails
+      - alertname: SkaldRulesUnreadable
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: skald, instance: 'db2:3103'}
+            exp_annotations:
+              summary: db2:3103 cannot read any rules
+              description: &rules The last valid rules stay in effect. The log of the ruler names the file or object.
+              runbook: docs/runbooks.md#skaldrulesunreadable
+          - exp_labels: {severity: warning, job: skald, user: shop}
+            exp_annotations: {summary: Rules of shop cannot be read, description: *rules, runbook: docs/runbooks.md#skaldrulesunreadable}

@@ -116,8 +116,13 @@ async fn metrics_exist(cluster: &mut Cluster) -> Result<()> {
     wait_for(cluster, Service::Distributor, counted, &mut exposed).await?;
     cluster.process("ingester-0")?.resume()?;
 
-    // Without queriers, query tasks stay queued.
+    // SkaldIngesterAppendsFail finds the name of an ingester by the address in the distributors' metrics.
     scrape(cluster, None, &mut exposed).await?;
+    let mut ingesters = exposed.get("skald_ingester_info").into_iter().flatten();
+    let paused = ingesters.find(|labels| labels["member"] == "ingester-0").context("ingester-0 has no name")?;
+    ensure!(exposed[counted].iter().any(|labels| labels["ingester"] == paused["ingester"]), "{paused:?}");
+
+    // Without queriers, query tasks stay queued.
     for name in cluster.names(Service::Querier) {
         cluster.process(&name)?.stop().await?;
     }

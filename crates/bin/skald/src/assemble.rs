@@ -1,5 +1,6 @@
 //! One function per role, which builds it and registers its shutdown.
 
+mod avoided_queriers;
 mod compactor;
 mod distributor;
 mod index_gateway;

@@ -64,8 +64,12 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.job }} avoids {{ if eq $value 1.0 }}a querier{{ else }}{{ $value }} queriers{{ end }} after failed or slow probes'
-          description: 'The other queriers take over, so queries may be slower. `skaldctl status` names the querier. Check its CPU, its memory and the network to it.'
+          # Schedulers of 1.4 report no names.
+          summary: >-
+            A query scheduler avoids {{ if eq $value 1.0 }}a querier{{ else }}{{ $value }} queriers{{ end }} after failed or slow probes
+            {{- range $i, $it := printf `group by (querier) (last_over_time(skald_query_scheduler_ejected_querier{namespace=%q, job=%q}[2m]))` $labels.namespace $labels.job | query | sortByLabel "querier" }}
+            {{- if $i }},{{ else }}:{{ end }} {{ $it.Labels.querier }}{{ end }}
+          description: 'The other queriers take over, so queries may be slower. Check the CPU and the memory of that querier, and the network to it.'
           runbook: docs/runbooks.md#skaldquerierisavoided
       # The clock, the WAL's disk and Kafka have alerts of their own. S3 refuses requests that are signed by a wrong clock.
       - alert: SkaldDependencyFails
@@ -130,31 +134,25 @@ groups:
           summary: 'Memberlist gossip arrives from processes that use a different bucket'
           description: 'Give each cluster its own memberlist.cluster_label, or correct storage_config.'
           runbook: docs/runbooks.md#skaldforeigngossip
-      # Distributors report an ingester by its gRPC address, which has only the host in common with its own metrics.
+      # Distributors report an ingester by its gRPC address, and skald_ingester_info links that to its own metrics.
       # A full disk is left to SkaldIngesterDiskFilling.
       - alert: SkaldIngesterAppendsFail
         expr: |
-          max by (namespace, ingester) (
-            label_replace(
-              100 * sum by (namespace, ingester) (rate(loki_distributor_ingester_append_failures_total[5m]))
-                / sum by (namespace, ingester) (rate(loki_distributor_ingester_appends_total[5m])) > 10
-              unless
-              100 * sum by (namespace, ingester) (rate(loki_distributor_ingester_append_failures_total[2m]))
-                / sum by (namespace, ingester) (rate(loki_distributor_ingester_appends_total[2m])) <= 10,
-              "host", "$1", "ingester", "(.+):[0-9]+"
-            )
-            unless on (namespace, host)
-            label_replace(skald_dependency_up{dependency="wal_disk"} == 0, "host", "$1", "instance", "(.+):[0-9]+")
-          )
+          100 * sum by (namespace, ingester) (rate(loki_distributor_ingester_append_failures_total[5m]))
+            / sum by (namespace, ingester) (rate(loki_distributor_ingester_appends_total[5m])) > 10
+          unless
+          100 * sum by (namespace, ingester) (rate(loki_distributor_ingester_append_failures_total[2m]))
+            / sum by (namespace, ingester) (rate(loki_distributor_ingester_appends_total[2m])) <= 10
+          unless on (namespace, ingester)
+          (skald_ingester_info and ignoring (dependency, ingester, member) skald_dependency_up{dependency="wal_disk"} == 0)
         for: 15m
         labels: {severity: warning}
         annotations:
-          # The address stays unless exactly one ingester's pod has had that host lately.
+          # The address stays unless exactly one ingester has had it lately.
           summary: >-
             {{ printf "%.0f" $value }} % of the writes to
-            {{ $pods := printf `group by (pod) (label_replace(last_over_time(loki_ingester_wal_bytes_in_use{namespace=%q, pod!=""}[1h]), "host", "$1", "instance", "(.+):[0-9]+")
-            and on (host) label_replace(vector(1), "host", %q, "", ""))` $labels.namespace (reReplaceAll ":[0-9]+$" "" $labels.ingester) | query }}
-            {{- if eq (len $pods) 1 }}{{ $pods | first | label "pod" }}{{ else }}{{ $labels.ingester }}{{ end }} fail
+            {{ $names := printf `group by (member) (last_over_time(skald_ingester_info{namespace=%q, ingester=%q}[1h]))` $labels.namespace $labels.ingester | query }}
+            {{- if eq (len $names) 1 }}{{ $names | first | label "member" }}{{ else }}{{ $labels.ingester }}{{ end }} fail
           description: 'Pushes succeed as long as a quorum of replicas accepts them. Check the log, disk and network of that ingester.'
           runbook: docs/runbooks.md#skaldingesterappendsfail
       # A quota, a lack of inodes or a lower disk_full_threshold stops the WAL below 80 %. The value is then 0.
@@ -416,15 +414,15 @@ groups:
           runbook: docs/runbooks.md#skaldlinesgivenup
       - alert: SkaldIndexGatewayFails
         expr: |
-          100 * sum by (namespace, job) (rate(skald_index_gateway_view_failures_total[5m]))
-            / sum by (namespace, job) (rate(skald_index_gateway_views_total[5m])) > 5
+          100 * sum by (namespace, job, instance, pod) (rate(skald_index_gateway_view_failures_total[5m]))
+            / sum by (namespace, job, instance, pod) (rate(skald_index_gateway_views_total[5m])) > 5
           unless
-          100 * sum by (namespace, job) (rate(skald_index_gateway_view_failures_total[2m]))
-            / sum by (namespace, job) (rate(skald_index_gateway_views_total[2m])) <= 5
+          100 * sum by (namespace, job, instance, pod) (rate(skald_index_gateway_view_failures_total[2m]))
+            / sum by (namespace, job, instance, pod) (rate(skald_index_gateway_views_total[2m])) <= 5
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: '{{ printf "%.0f" $value }} % of the requests to {{ $labels.job }} fail'
+          summary: '{{ printf "%.0f" $value }} % of the requests to the index gateway {{ or $labels.pod $labels.instance }} fail'
           description: 'The queries that depend on them fail too. Usually the index gateway cannot read the object store.'
           runbook: docs/runbooks.md#skaldindexgatewayfails
       - alert: SkaldOverridesInvalid
@@ -464,11 +462,11 @@ groups:
       - alert: SkaldRulesUnreadable
         expr: |
           min by (namespace, job, user) (loki_ruler_config_last_reload_successful) == 0
-          or sum by (namespace, job) (rate(skald_ruler_load_failures_total[4m])) > 0
+          or sum by (namespace, job, instance, pod) (rate(skald_ruler_load_failures_total[4m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'Rules of {{ or $labels.user "all tenants" }} cannot be read'
+          summary: '{{ if $labels.user }}Rules of {{ $labels.user }} cannot be read{{ else }}{{ or $labels.pod $labels.instance }} cannot read any rules{{ end }}'
           description: 'The last valid rules stay in effect. The log of the ruler names the file or object.'
           runbook: docs/runbooks.md#skaldrulesunreadable
       # A write to a bucket that hangs takes two minutes to fail.

@@ -14,7 +14,10 @@ use axum::{
     http::StatusCode,
     routing::post,
 };
-use prometheus_client::registry::Registry;
+use prometheus_client::{
+    metrics::{family::Family, gauge::Gauge},
+    registry::Registry,
+};
 use skald_config::{Backend, StorageConfig};
 use skald_disk::RealDisk;
 use skald_gossip::LifecyclerConfig;
@@ -47,6 +50,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let displaced = lifecycler.displaced.clone();
     let terminate = CancellationToken::new();
     let mut registry = Registry::default();
+    register_name(&mut registry, &lifecycler);
     let parts = IngesterParts {
         settings: Settings {
             cluster_label: shared.config.memberlist.cluster_label.clone(),
@@ -103,6 +107,17 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     leave_if_surplus(process, Arc::clone(&ingester));
     process.lifecycle.add_drain_step("ingester", move || async move { ingester.shutdown().await });
     Ok(())
+}
+
+/// Distributors report an ingester by its gRPC address. This metric gives `SkaldIngesterAppendsFail` the name for it.
+fn register_name(registry: &mut Registry, member: &LifecyclerConfig) {
+    let info: Family<[(&str, String); 2], Gauge> = Family::default();
+    info.get_or_create(&[("ingester", member.addr.clone()), ("member", member.id.clone())]).set(1);
+    registry.register(
+        "skald_ingester_info",
+        "Always 1; the labels have the gRPC address and the name in the ring",
+        info,
+    );
 }
 
 /// All surplus pods stop at once, which is more than a quorum can miss. So each serves until its rows are in the bucket.

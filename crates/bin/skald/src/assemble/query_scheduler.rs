@@ -9,7 +9,8 @@ use skald_query_scheduler::{QueryScheduler, QuerySchedulerParts};
 use skald_ring::SCHEDULER_RING;
 use skald_wire::api::{SchedulerApi, scheduler_server};
 
-use crate::process::Process;
+use super::avoided_queriers::AvoidedCollector;
+use crate::process::{AvoidedQueriers, Process};
 
 /// Time that a stopping scheduler gives its tasks to finish. Frontends retry the remaining ones.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -23,7 +24,9 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         QueryScheduler::start(QuerySchedulerParts { max_outstanding_requests_per_tenant: QUEUED_TASKS_MAX, registry })
     });
     let asked = Arc::clone(&scheduler);
-    process.avoided_queriers = Some(Arc::new(move || asked.avoided_queriers()));
+    let avoided: AvoidedQueriers = Arc::new(move || asked.avoided_queriers());
+    process.metrics.register(|registry| registry.register_collector(Box::new(AvoidedCollector(Arc::clone(&avoided)))));
+    process.avoided_queriers = Some(avoided);
     let api: Arc<dyn SchedulerApi> = scheduler.clone();
     process.mount.grpc.add_service(scheduler_server(Arc::clone(&api)));
     // Cannot fail: only this role sets it, and each role is added once.
