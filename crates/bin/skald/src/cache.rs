@@ -80,7 +80,8 @@ fn disk(process: &Config, clock: Clock) -> Result<Option<DiskCache>> {
     match DiskCache::open(DiskConfig { spare_bytes, ..DiskConfig::new(directory, process.cache.disk.size.0, clock) }) {
         // Nobody has asked for this cache, so it must not prevent a start.
         Err(error) if process.cache.disk.directory.is_empty() => {
-            tracing::warn!(%error, "nothing is cached on disk; set cache.disk.directory, or cache.disk.size to 0");
+            tracing::warn!(%error, "cannot open the disk cache, so queries read more from the object store; set cache.disk.directory to a \
+                 writable directory, or cache.disk.size to 0");
             Ok(None)
         }
         opened => opened.map(Some).context("cache.disk.directory"),

@@ -18,7 +18,7 @@ pub(crate) async fn run(specs: &[RoleSpec], loaded: Loaded) -> Result<()> {
     // Logging may replace the panic hook, which this wraps.
     skald_runtime::count_panics();
     for warning in &loaded.warnings {
-        tracing::warn!(%warning, "configuration warning");
+        tracing::warn!("configuration warning: {warning}");
     }
     if !loaded.harmless.is_empty() {
         let keys = loaded.harmless.len();

@@ -140,7 +140,12 @@ impl Outliers {
         match self.update(name, |record, now| record.judge(result, now)) {
             (before, after) if before == after => {}
             (Status::Working, _) => {
-                tracing::warn!(role, peer = name, cause, "a peer is ejected until it passes probes")
+                tracing::warn!(
+                    role,
+                    peer = name,
+                    cause,
+                    "a peer is ejected until it passes probes; other peers, if any, get its work"
+                )
             }
             (_, Status::Working) => tracing::info!(role, peer = name, "an ejected peer is used again"),
             _ => {}

@@ -99,7 +99,7 @@ impl FloorGuard {
                 tracing::warn!(
                     %error,
                     "cannot read the catalog version with the latest delete request or retention cutoff; until it \
-                     can, this index gateway cannot serve that tenant's queries"
+                     can, this index gateway rejects the queries that need that version: check the object store"
                 );
             }
         }

@@ -202,7 +202,8 @@ impl Flusher {
         let delay = backoff.next_delay().min(longest);
         tracing::warn!(
             %error, retry_in = ?delay,
-            "cannot flush to the object store; retrying, and the lines stay in the WAL"
+            "a flush has failed; retrying, and the lines stay in the WAL: check the object store, or the WAL disk if \
+             the error names it"
         );
         self.tables.notify_changed();
         tokio::select! {

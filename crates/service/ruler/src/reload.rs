@@ -3,7 +3,6 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use skald_runtime::Backoff;
-use skald_server::query_text;
 use tokio::{sync::watch, time::timeout};
 
 use crate::{metrics::user, rules::Loaded, shared::Shared};
@@ -39,7 +38,7 @@ pub(crate) async fn run(shared: &Shared, latest: watch::Sender<Arc<Reloaded>>) {
             Ok(loaded) => {
                 previous = Some(loaded.in_files.clone());
                 for warning in loaded.warnings.difference(&warned) {
-                    tracing::warn!(warning = query_text(warning), "problem with rule files");
+                    tracing::warn!("{warning}");
                 }
                 warned.clone_from(&loaded.warnings);
                 successful.clear();

@@ -97,7 +97,8 @@ impl Loaded {
                 self.in_files.insert(key, group);
             } else if stored != Some(&group) {
                 self.warnings.insert(format!(
-                    "the group {key} in ruler.rules_directory has no effect until its namesake is deleted through the API"
+                    "the rule group {key} in ruler.rules_directory has no effect, because the bucket has a group of \
+                     the same name; to use the file, delete that group through the API"
                 ));
             }
         }

@@ -88,7 +88,9 @@ pub enum CatalogError {
         bytes_max: u64,
     },
     /// A repair would give up rows that its plan did not name.
-    #[error("{key} has other unreadable lines than when the repair was planned")]
+    #[error(
+        "the damage of {key} has changed since the repair was planned; run `skaldctl bucket repair` again for a new plan"
+    )]
     Unplanned {
         /// Key of the object.
         key: String,

@@ -235,7 +235,7 @@ impl Writer {
         if let Some(open) = &mut self.current
             && let Err(error) = open.file.sync_data()
         {
-            tracing::error!(%error, "cannot sync the write-ahead log; the rows since the last sync may be lost by a power cut");
+            tracing::error!(%error, "cannot sync the WAL; a power cut may lose the lines since the last sync: check the WAL disk");
             self.stats.sync_failures.fetch_add(1, Relaxed);
             self.current = None;
         }

@@ -59,7 +59,11 @@ async fn expire(context: &mut Context, now: Now) -> Result<(), CompactError> {
     for batch in keys.chunks(KEYS_PER_DELETE) {
         context.state.catalog().store().delete(batch).await?;
     }
-    tracing::warn!(objects = keys.len(), "the bucket is full: deleted expired objects without the grace period");
+    tracing::warn!(
+        objects = keys.len(),
+        "the bucket is full, so expired objects were deleted without the grace period; running queries for their lines \
+         may fail: raise the bucket's quota, or shorten the retention"
+    );
     let entries: Vec<&Entry> = packs.into_values().flatten().collect();
     let removed = entries.iter().map(|entry| entry.key()).collect();
     if context.state.commit(&base, Change { removed, ..plan.to_change() }).await? {
