@@ -121,9 +121,9 @@ async fn scale_down_with_prepare_shutdown() -> Result<()> {
     oracle.check_counts(&client).await
 }
 
-/// Turns frames off under load. Afterwards no WAL keeps a file for them.
+/// A WAL keeps files for its frames only until a fold.
 #[tokio::test(flavor = "multi_thread")]
-async fn turning_frames_off() -> Result<()> {
+async fn a_fold_releases_the_files_of_frames() -> Result<()> {
     // Beside a bucket, the files would outlast their fold by five minutes.
     let objects = tempfile::tempdir()?;
     let topology = Topology::quick()
@@ -146,17 +146,13 @@ async fn turning_frames_off() -> Result<()> {
     };
     tokio::time::timeout(TIMEOUT, kept).await.context("a new cluster uses no frames")??;
 
-    cluster.set("distributor.send_frames", "false");
-    for name in cluster.names(Service::Distributor) {
-        cluster.reconfigure(&name)?.restart(TIMEOUT).await?;
-    }
-    for name in cluster.names(Service::Ingester) {
-        let flush = format!("{}/flush", cluster.process(&name)?.http_url());
-        http.post(flush).send().await?.error_for_status()?;
-    }
+    let oracle = load.finish().await?;
     let fold = format!("{}/compactor/run", cluster.process("compactor-0")?.http_url());
     let released = async {
         while has_kept_files(&cluster)? {
+            for name in cluster.names(Service::Ingester) {
+                http.post(format!("{}/flush", cluster.process(&name)?.http_url())).send().await?.error_for_status()?;
+            }
             http.post(&fold).send().await?.error_for_status()?;
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -164,7 +160,6 @@ async fn turning_frames_off() -> Result<()> {
     };
     tokio::time::timeout(TIMEOUT, released).await.context("a WAL still has frames")??;
 
-    let oracle = load.finish().await?;
     oracle.check_lines(&client).await?;
     oracle.check_counts(&client).await
 }

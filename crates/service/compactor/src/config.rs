@@ -46,8 +46,6 @@ pub struct CompactorConfig {
     pub disk_percent: u32,
     /// Percentage of that disk from which ingesters refuse pushes. It is freed before that.
     pub refusal_percent: u32,
-    /// Whether only one replica flushes each row. Otherwise one compactor folds all logs, so that it sees all copies.
-    pub has_frames: bool,
     /// Memory that the catalog may take. Beyond it, all jobs stop.
     pub catalog_bytes_max: u64,
     /// Cores that folds may use, and merges as well.
@@ -77,7 +75,6 @@ impl Default for CompactorConfig {
             seal_after: Duration::from_secs(3600),
             disk_percent: 0,
             refusal_percent: 90,
-            has_frames: true,
             catalog_bytes_max: u64::MAX,
             cores: 1,
             part_bytes: 32 << 20,

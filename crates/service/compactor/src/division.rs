@@ -54,7 +54,7 @@ impl Assignment {
 
 impl Division {
     /// The share of the compactor `id`, by its view of the `compactors` in `rings`. Only active members have one.
-    pub(crate) fn new(rings: &Rings, compactors: &RingView, id: &str, has_frames: bool) -> Self {
+    pub(crate) fn new(rings: &Rings, compactors: &RingView, id: &str) -> Self {
         let Some(leader) = compactors.assignee(SHARD_ZERO) else { return Self::default().undivided() };
         let healthy = compactors.members().iter().filter(|member| member.takes_writes());
         let mut working: Vec<Arc<Instance>> = healthy.map(|member| member.instance.clone()).collect();
@@ -65,8 +65,7 @@ impl Division {
         // Each compactor asks its successors for help first.
         working.rotate_left(index);
         working.retain(|member| member.id != id && !compactors.has_yielded(&member.id));
-        let logs = if has_frames { numbered_logs(rings) } else { BTreeMap::new() };
-        Self { is_leader: leader.id == id, peers: working, assignment, logs }
+        Self { is_leader: leader.id == id, peers: working, assignment, logs: numbered_logs(rings) }
     }
 
     /// The share of a compactor that does everything, with the help of its peers.
@@ -128,7 +127,7 @@ mod tests {
                 .unwrap();
         }
         let view = RingView::new(&rings, COMPACTOR_RING, 1, &RingConfig::default());
-        IDS.map(|id| Division::new(&rings, &view, id, false))
+        IDS.map(|id| Division::new(&rings, &view, id))
     }
 
     #[test]

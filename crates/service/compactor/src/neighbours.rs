@@ -16,7 +16,6 @@ pub(crate) struct Neighbours {
     pub(crate) rings: watch::Receiver<Arc<Rings>>,
     pub(crate) config: RingConfig,
     pub(crate) instance_id: String,
-    pub(crate) has_frames: bool,
 }
 
 impl Neighbours {
@@ -24,7 +23,7 @@ impl Neighbours {
     pub(crate) fn division(&self, now_ms: u64) -> Division {
         let rings = self.rings.borrow();
         let compactors = RingView::new(&rings, COMPACTOR_RING, now_ms, &self.config);
-        Division::new(&rings, &compactors, &self.instance_id, self.has_frames)
+        Division::new(&rings, &compactors, &self.instance_id)
     }
 
     /// The healthy index gateways.

@@ -92,8 +92,7 @@ impl Compactor {
     pub fn start(parts: CompactorParts, registry: &mut Registry) -> Arc<Self> {
         let metrics = CompactorMetrics::register(registry);
         let catalog = Catalog::new(parts.store, SHARD_ZERO).with_capacity(parts.config.catalog_bytes_max);
-        let CompactorConfig { grace, retention_enabled, delete_cancel_period, has_frames, disk_percent, .. } =
-            parts.config;
+        let CompactorConfig { grace, retention_enabled, delete_cancel_period, disk_percent, .. } = parts.config;
         let local_clock = parts.measure_disk.is_some().then(|| parts.wall_clock.clone());
         let time = TrustedClock::new(catalog.clone(), parts.clock.clone(), local_clock, metrics.clock_doubt.clone());
         let rule_sets = RuleSets::new(parts.limits.clone());
@@ -112,12 +111,7 @@ impl Compactor {
             merge: parts.config.merge.clone(),
         };
         let notifier = Notifier {
-            neighbours: Neighbours {
-                rings: parts.rings,
-                config: parts.ring_config,
-                instance_id: parts.instance_id,
-                has_frames,
-            },
+            neighbours: Neighbours { rings: parts.rings, config: parts.ring_config, instance_id: parts.instance_id },
             announce: parts.announce,
             floors: Arc::default(),
             mark_sealed: parts.mark_sealed,

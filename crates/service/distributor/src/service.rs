@@ -35,8 +35,6 @@ pub struct DistributorParts<'r> {
     pub ring_position: Arc<dyn Fn() -> RingPosition + Send + Sync>,
     /// Clients of ingesters by address.
     pub ingesters: ClientFactory<dyn IngesterApi>,
-    /// Whether replicated pushes travel as frames.
-    pub send_frames: bool,
     /// Timeout for a request to an ingester.
     pub remote_timeout: Duration,
     /// Maximum size of a body, before and after decompression (`distributor.max_recv_msg_size`).
@@ -93,8 +91,7 @@ impl Distributor {
         // Ingesters skip a push whose id they have seen. Push numbers follow the clock, so only this random suffix
         // keeps ids unique if the clock is set back or two distributors have the same instance id.
         let name = format!("{}-{:016x}", parts.id, rand::random::<u64>());
-        let replicator =
-            Replicator::new(parts.ingesters, parts.send_frames, parts.remote_timeout, name, Arc::clone(&metrics));
+        let replicator = Replicator::new(parts.ingesters, parts.remote_timeout, name, Arc::clone(&metrics));
         let meter = Arc::new(Meter::new(parts.memory.limit()));
         let delivery = Delivery::new(parts.ingester_ring, catch_up, replicator, reporter.clone(), Arc::clone(&meter));
 

@@ -73,7 +73,6 @@ impl World {
             ring_position: Arc::new(Default::default),
             healthy_distributors: Arc::new(|| 4),
             ingesters: clients,
-            send_frames: true,
             remote_timeout: Duration::from_secs(60),
             body_bytes_max: self.body_bytes_max.unwrap_or(1000),
             elasticsearch_labels: skald_config::DistributorConfig::default().elasticsearch_labels,

@@ -89,9 +89,6 @@ fn replay_file(
         }
         on_push(&push);
         if let Some(memtable) = memtable {
-            if !push.owned.is_empty() {
-                memtable.mark_owned();
-            }
             memtable.insert(&push.tenant, push.batches, now_ns);
         }
     })?;

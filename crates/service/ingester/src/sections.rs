@@ -57,7 +57,6 @@ use policy::{RESENT_BYTES_MIN, SECTION_BYTES_MIN};
 pub(crate) struct Sections {
     /// See [`crate::Settings::field_columns`].
     pub(crate) field_columns: bool,
-    has_replicas: bool,
     limits: LimitsHandle,
     clock: Clock,
     chains: Mutex<Chains>,
@@ -97,10 +96,9 @@ impl Chains {
 }
 
 impl Sections {
-    pub(crate) fn new(field_columns: bool, has_replicas: bool, limits: LimitsHandle, clock: Clock) -> Self {
+    pub(crate) fn new(field_columns: bool, limits: LimitsHandle, clock: Clock) -> Self {
         Self {
             field_columns,
-            has_replicas,
             limits,
             clock,
             chains: Mutex::default(),
@@ -129,7 +127,7 @@ impl Sections {
     /// Looks at a tenant's rows, and returns the object that should be encoded now.
     pub(crate) fn next_object(&self, memtable: &Arc<Memtable>, tenant: &TenantId) -> Option<NextObject> {
         let size = memtable.tenant_size(tenant.as_str());
-        if size.bytes < RESENT_BYTES_MIN || self.has_copies(memtable) {
+        if size.bytes < RESENT_BYTES_MIN {
             return None;
         }
         self.chains.lock().of(memtable, tenant.as_str()).next_object(size, true, self.clock.now_ns())
@@ -155,16 +153,10 @@ impl Sections {
         }
         for rows in WindowRows::of(memtable, tenant, rest) {
             let is_read = is_queried && rows.raw_bytes() >= SECTION_BYTES_MIN;
-            let is_complete = (rows.is_worth_adopting() || is_read) && !self.has_copies(memtable);
+            let is_complete = rows.is_worth_adopting() || is_read;
             inputs.extend(if is_complete { self.complete(tenant, rows) } else { vec![SectionInput::Draft(rows)] });
         }
         inputs
-    }
-
-    /// Returns whether all replicas serve and flush the rows, as they do without frames. Queries and folds then merge
-    /// whole lines, which are cheapest as text.
-    fn has_copies(&self, memtable: &Memtable) -> bool {
-        self.has_replicas && !memtable.is_owned()
     }
 
     /// Returns a section for each retention class of `rows`, since a fold adopts no other.

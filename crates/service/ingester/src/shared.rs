@@ -99,12 +99,7 @@ impl Shared {
             tails: Listeners::new(tables.memory.clone(), metrics.clone()),
             replication: Arc::new(replication),
             tables,
-            sections: Arc::new(Sections::new(
-                settings.field_columns,
-                ring.replication_factor > 1,
-                limits.clone(),
-                integrity.clock.clone(),
-            )),
+            sections: Arc::new(Sections::new(settings.field_columns, limits.clone(), integrity.clock.clone())),
             dir,
             pushes: RecentPushes::default(),
             streams: Streams::default(),

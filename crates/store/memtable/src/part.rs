@@ -40,9 +40,6 @@ impl Memtable {
             let Some(table) = self.tenant(tenant.as_str()) else { continue };
             part.add(&tenant, rows_of(&table, first, last));
         }
-        if self.is_owned() {
-            part.mark_owned();
-        }
         part
     }
 

@@ -4,7 +4,7 @@ use std::{
     hash::{BuildHasherDefault, Hasher},
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicI64, AtomicU64, Ordering::Relaxed},
     },
 };
 
@@ -17,8 +17,6 @@ use smallvec::SmallVec;
 #[derive(Debug, Default)]
 pub struct Memtable {
     tenants: RwLock<HashMap<TenantId, Arc<Tenant>>>,
-    /// See [`Memtable::mark_owned`].
-    is_owned: AtomicBool,
     bytes: AtomicU64,
     rows: AtomicU64,
     streams: AtomicU64,
@@ -227,16 +225,6 @@ impl Memtable {
             }
         }
         sums.clone()
-    }
-
-    /// Notes that the table has rows that their other replicas neither serve nor flush.
-    pub fn mark_owned(&self) {
-        self.is_owned.store(true, Relaxed);
-    }
-
-    /// Returns whether [`Memtable::mark_owned`] has been called.
-    pub fn is_owned(&self) -> bool {
-        self.is_owned.load(Relaxed)
     }
 
     pub(crate) fn tenant(&self, tenant: &str) -> Option<Arc<Tenant>> {

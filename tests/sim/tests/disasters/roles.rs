@@ -116,7 +116,6 @@ impl Start {
             ring_position: Arc::new(Default::default),
             healthy_distributors: Arc::new(|| 1),
             ingesters: self.watched_ingesters(monitor.as_ref()),
-            send_frames: true,
             remote_timeout: Duration::from_secs(1),
             body_bytes_max: 1 << 20,
             elasticsearch_labels: Vec::new(),

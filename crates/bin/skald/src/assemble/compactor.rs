@@ -55,7 +55,6 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             delete_settle: shared.config.ingester.memtable_age.0 + SETTLE_MARGIN,
             disk_percent: settings.retention_disk_percent,
             refusal_percent: (shared.config.ingester.wal.disk_full_threshold * 100.0).round() as u32,
-            has_frames: shared.config.distributor.send_frames,
             catalog_bytes_max: shared.memory.limit() / if takes_pushes { SHARED_CATALOG_PART } else { CATALOG_PART },
             cores: cores(process),
             ..CompactorConfig::default()

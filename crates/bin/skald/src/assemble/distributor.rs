@@ -49,7 +49,6 @@ pub(super) async fn get_or_start(process: &mut Process) -> Result<Arc<Distributo
             healthy_distributors: Arc::new(move || members.view(DISTRIBUTOR_RING).healthy_count()),
             ring_position,
             ingesters: shared.watched_ingesters(),
-            send_frames: shared.config.distributor.send_frames,
             remote_timeout: INGESTER_TIMEOUT,
             body_bytes_max: shared.config.distributor.max_recv_msg_size.as_usize(),
             elasticsearch_labels: shared.config.distributor.elasticsearch_labels.clone(),

@@ -16,9 +16,8 @@ pub struct DistributorConfig {
     /// documents and JSON lines become labels, with `_` for each dot. `_index` is the name of the index or data stream
     /// without a trailing date, and becomes the label `index`.
     pub elasticsearch_labels: Vec<String>,
-    /// Default `true`. If true, each push is compressed once, and only one replica of each stream decodes and flushes
-    /// it. The other replicas keep the compressed bytes in their write-ahead logs. This takes effect at a replication
-    /// factor above 1.
+    /// Default `true`. Replicated pushes always travel as compressed frames. The value `false` has no effect, and causes
+    /// a warning.
     pub send_frames: bool,
 }
 

@@ -27,6 +27,9 @@ pub(super) fn check(found: &mut Found<'_>, config: &Config) {
     if config.compactor.segment_format == 1 {
         found.add("compactor.", "segment_format", "with the value 1: format 1 is still read, but format 2 is written");
     }
+    if !config.distributor.send_frames {
+        found.add("distributor.", "send_frames", "with the value false: replicated pushes always travel as frames");
+    }
     if !config.common.instance_addr.is_empty() {
         off!(found, "common.", &config.common, [instance_interface_names], "while common.instance_addr is set");
     }

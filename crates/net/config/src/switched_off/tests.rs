@@ -11,6 +11,7 @@ retention_disk_percent compactor: {retention_disk_percent: 80, retention_enabled
 cancel_period compactor: {delete_request_cancel_period: 1h, retention_enabled: <false|true>}
 segment_format compactor: {segment_format: <1|2>}
 segment_format compactor: {segment_format: <1|0>}
+send_frames distributor: {send_frames: <false|true>}
 wildcard_enabled {auth_enabled: <false|true>, querier: {multi_tenant_wildcard_enabled: true}}
 queries_enabled {auth_enabled: <false|true>, querier: {multi_tenant_queries_enabled: true}}
 interface_names common: {instance_interface_names: [a], instance_addr: '<127.0.0.1|>'}

@@ -88,13 +88,18 @@ impl Team {
             let lines: Vec<Line> = (0..100)
                 .map(|at| ("t", app, day_of(number) * DAY + at, 1, format!("flush{seq} line{}", at % 2)))
                 .collect();
-            let id = format!("m{number}");
-            self.site.cluster.flush(&id, seq, &lines).await;
+            self.flush_log(number, seq, &lines).await;
             self.site.written.extend(lines.iter().map(|line| format!("t {app} {} {}", line.2, line.4)));
-            let writer = Writer::new(&id).unwrap();
-            self.site.cluster.rings.send_modify(|rings| _ = Arc::make_mut(rings).raise_watermark(&writer, seq, NOW_MS));
         }
         self.site.written.sort();
+    }
+
+    /// The ingester `number` flushes `lines`, and announces the object.
+    async fn flush_log(&self, number: i64, seq: u64, lines: &[Line]) {
+        let id = format!("m{number}");
+        self.site.cluster.flush(&id, seq, lines).await;
+        let writer = Writer::new(&id).unwrap();
+        self.site.cluster.rings.send_modify(|rings| _ = Arc::make_mut(rings).raise_watermark(&writer, seq, NOW_MS));
     }
 
     /// Lets a few rounds pass on the paused clock.
@@ -136,6 +141,24 @@ async fn four_compactors_share_the_folds_and_the_merge_of_one_window() {
     assert_eq!(helped.iter().filter(|rows| (86..=114).contains(*rows)).count(), 3, "{helped:?}");
     assert_eq!(team.site.rows().await, team.site.written);
     assert!(team.site.verify().await.overlaps.is_empty(), "the parts form one run");
+}
+
+/// With `distributor.send_frames: false`, Skald 1.4.0 had every replica flush its own copy.
+#[tokio::test(start_paused = true)]
+async fn copies_that_two_compactors_fold_apart_are_stored_once() {
+    // Each row is in all logs but one, as with three replicas among four ingesters.
+    let lines: Vec<Line> = (0..100).map(|at| ("t", ["a", "b"][at as usize % 2], at, 1, format!("line{at}"))).collect();
+    let mut written: Vec<_> = lines.iter().map(|line| format!("t {} {} {}", line.1, line.2, line.4)).collect();
+    written.sort();
+    let team = Team::start(2).await;
+    for number in 0..4 {
+        let copies: Vec<Line> = lines.iter().filter(|line| line.2 % 4 != number).cloned().collect();
+        team.flush_log(number, 1, &copies).await;
+    }
+    team.work().await;
+    assert_eq!(team.each("objects_total"), [2, 2], "each compactor folds two logs");
+    assert_eq!(team.site.rows().await, written);
+    assert!(team.site.verify().await.overlaps.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
@@ -257,16 +280,13 @@ async fn one_collection_deletes_any_number_of_roots() {
 }
 
 #[test]
-fn everything_has_one_owner_and_without_frames_the_leader_folds() {
+fn everything_has_one_owner() {
     let rings = rings(&[PROTOCOL; 3]);
     let view = RingView::new(&rings, COMPACTOR_RING, NOW_MS, &RingConfig::default());
-    for has_frames in [false, true] {
-        let shares = ["m0", "m1", "m2", "joining"].map(|id| Division::new(&rings, &view, id, has_frames));
-        assert!(!shares[3].has_share() && !shares[3].is_leader);
-        for name in ["m0", "m1", "m2", "m3", "gone"] {
-            assert_eq!(shares.iter().filter(|share| share.owns_object(name)).count(), 1, "{name}");
-            let folding: Vec<_> = shares.iter().filter(|share| share.owns_log(&Writer::new(name).unwrap())).collect();
-            assert!(folding.len() == 1 && (folding[0].is_leader || has_frames), "{name} {has_frames}");
-        }
+    let shares = ["m0", "m1", "m2", "joining"].map(|id| Division::new(&rings, &view, id));
+    assert!(!shares[3].has_share() && !shares[3].is_leader);
+    for name in ["m0", "m1", "m2", "m3", "gone"] {
+        assert_eq!(shares.iter().filter(|share| share.owns_object(name)).count(), 1, "{name}");
+        assert_eq!(shares.iter().filter(|share| share.owns_log(&Writer::new(name).unwrap())).count(), 1, "{name}");
     }
 }

@@ -52,7 +52,6 @@ const PART_BYTES: usize = 16 << 20;
 /// Sends pushes to ingesters.
 pub(crate) struct Replicator {
     clients: ClientFactory<dyn IngesterApi>,
-    send_frames: bool,
     failures: Arc<Failures>,
     timeout: Duration,
     distributor: String,
@@ -86,14 +85,12 @@ struct Response {
 impl Replicator {
     pub(crate) fn new(
         clients: ClientFactory<dyn IngesterApi>,
-        send_frames: bool,
         timeout: Duration,
         distributor: String,
         metrics: Arc<Metrics>,
     ) -> Self {
         Self {
             clients,
-            send_frames,
             failures: Arc::default(),
             timeout,
             distributor,
@@ -147,7 +144,7 @@ impl Replicator {
         plan.add_probes(view, &suspects);
         let id = BatchId { distributor: self.distributor.clone(), number };
         // Without standbys, compression would only cost time.
-        let contents = if view.config().replication_factor > 1 && self.send_frames {
+        let contents = if view.config().replication_factor > 1 {
             self.metrics.frames.inc_by(plan.groups.len() as u64);
             Content::frames(&plan, &batches, tenant, &id).await
         } else {

@@ -74,7 +74,6 @@ impl World {
             ingesters: Arc::new(
                 move |member| if is_broken.load(Ordering::Relaxed) { broken(member) } else { healthy(member) },
             ),
-            send_frames: true,
             remote_timeout: Duration::from_secs(60),
             body_bytes_max: 1000,
             elasticsearch_labels: Vec::new(),

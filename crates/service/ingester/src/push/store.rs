@@ -39,9 +39,6 @@ fn apply(shared: &Shared, push: Prepared, location: Location) {
         shared.metrics.bytes.inc_by(bytes.sum::<usize>() as u64);
     }
     let memtable = shared.tables.active();
-    if !owned.is_empty() {
-        memtable.mark_owned();
-    }
     if sender == Sender::Distributor {
         shared.tails.publish(&tenant, batches, |batches| memtable.insert(&tenant, batches, now_ns));
     } else {

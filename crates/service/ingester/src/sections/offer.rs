@@ -98,7 +98,7 @@ impl Offering<'_> {
         }
         let bytes = memtable.tenant_size(tenant).bytes;
         let mut offset = 0;
-        if bytes >= RESENT_BYTES_MIN && !self.sections.has_copies(&memtable) {
+        if bytes >= RESENT_BYTES_MIN {
             let mut chains = self.sections.chains.lock();
             let chain = chains.of(&memtable, tenant);
             chain.is_queried = true;

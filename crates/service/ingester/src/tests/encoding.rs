@@ -35,17 +35,10 @@ async fn flushed_sections(world: &World, codec: Codec) -> Vec<(i64, bool)> {
 
 #[tokio::test]
 async fn sections_are_complete_if_a_fold_adopts_them_or_queries_read_them() {
-    // Kilobytes, whether they are queried, the replication factor of pushes without frames, and the result.
-    let large = adopted_kilobytes();
-    let cases = [
-        (200, false, 1, false),
-        (200, true, 1, true),
-        (20, true, 1, false),
-        (large, false, 1, true),
-        (large, true, 3, false),
-    ];
-    for (kilobytes, is_queried, replication_factor, is_complete) in cases {
-        let world = World { replication_factor, ..World::new(1) };
+    // Kilobytes, whether they are queried, and the result.
+    let cases = [(200, false, false), (200, true, true), (20, true, false), (adopted_kilobytes(), false, true)];
+    for (kilobytes, is_queried, is_complete) in cases {
+        let world = World::new(1);
         let ingester = world.start().await;
         push_lines(&ingester, 1, kilobytes).await;
         if is_queried {

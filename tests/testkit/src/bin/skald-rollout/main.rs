@@ -42,6 +42,9 @@ struct Arguments {
     /// Chooses the order of the processes.
     #[arg(long, default_value_t = 0)]
     seed: u64,
+    /// A further setting of both versions, such as `distributor.send_frames=false`.
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    settings: Vec<String>,
 }
 
 #[tokio::main]
@@ -49,7 +52,7 @@ async fn main() -> Result<()> {
     let arguments = Arguments::parse();
     let (from, to) = (arguments.from.canonicalize()?, arguments.to.canonicalize()?);
     let mut rng = SmallRng::seed_from_u64(arguments.seed);
-    let mut cluster = start(&from).await?;
+    let mut cluster = start(&from, &arguments.settings).await?;
     let mut names: Vec<String> = cluster.processes().iter().map(|process| process.name().to_owned()).collect();
     let mut checks = Checks::start(&cluster)?;
 
@@ -74,8 +77,8 @@ async fn main() -> Result<()> {
     checks.finish().await
 }
 
-async fn start(program: &Path) -> Result<Cluster> {
-    let topology = Topology { rulers: 2, ..Topology::laptop() }
+async fn start(program: &Path, settings: &[String]) -> Result<Cluster> {
+    let mut topology = Topology { rulers: 2, ..Topology::laptop() }
         .with("ingester.lifecycler.unregister_on_shutdown", "false")
         .with("ingester.memtable_age", "8s")
         .with("ingester.wal.disk_full_threshold", "1")
@@ -83,6 +86,10 @@ async fn start(program: &Path) -> Result<Cluster> {
         .with("compactor.retention_enabled", "true")
         .with("compactor.delete_request_cancel_period", "5s")
         .with("limits_config.retention_period", "31d");
+    for setting in settings {
+        let (key, value) = setting.split_once('=').with_context(|| format!("--set {setting} lacks a value"))?;
+        topology = topology.with(key, value);
+    }
     let mut cluster = Cluster::start_with(topology, Binaries::of_program(program.to_owned())).await?;
     for service in [Service::IndexGateway, Service::QueryScheduler, Service::QueryFrontend, Service::Compactor] {
         cluster.add(service)?;

@@ -21,7 +21,7 @@ impl World {
     fn new<const N: usize>(behaviours: [Behaviour; N]) -> Self {
         let (clients, stored) = ingesters(behaviours);
         let metrics = Arc::new(Metrics::register(&mut Registry::default(), &skald_config::LimitsHandle::default(), 3));
-        let replicator = Replicator::new(clients, true, Duration::from_secs(5), "d".into(), metrics);
+        let replicator = Replicator::new(clients, Duration::from_secs(5), "d".into(), metrics);
         Self { combiner: Combiner::new(replicator), view: Arc::new(ring(N)), stored }
     }
 

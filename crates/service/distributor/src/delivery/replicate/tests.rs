@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use prometheus_client::registry::Registry;
+use rand::{Rng, SeedableRng, rngs::StdRng};
 use skald_model::{Labels, StreamBatchBuilder, Timestamp};
 
 use skald_ring::{RingError, stream_token};
@@ -17,13 +18,13 @@ fn batch(app: &str) -> PlacedBatch {
 }
 
 /// Pushes two streams to three ingesters. Returns the number of rejected lines, and the batches stored by all replicas.
-fn run(behaviours: [Behaviour; 3], frames: bool) -> (Result<u64, ReplicateError>, Vec<Bytes>) {
+fn run(behaviours: [Behaviour; 3]) -> (Result<u64, ReplicateError>, Vec<Bytes>) {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().expect("a runtime");
     runtime.block_on(async {
         let (clients, stored) = ingesters(behaviours);
         let metrics = Arc::new(Metrics::register(&mut Registry::default(), &skald_config::LimitsHandle::default(), 3));
-        let replicator = Replicator::new(clients, frames, Duration::from_secs(1), "d".into(), metrics);
+        let replicator = Replicator::new(clients, Duration::from_secs(1), "d".into(), metrics);
         let tenant = TenantId::new("t").expect("valid");
         let outcome = replicator.replicate(&ring(3), &tenant, 1, vec![batch("a"), batch("b")]).await;
         replicator.drain(Duration::from_secs(5)).await;
@@ -45,28 +46,35 @@ fn a_quorum_of_each_stream_decides() {
         ([RejectOnly("a"), Reject, Store], Ok(1), 3),
     ];
     for (behaviours, expect, copies) in cases {
-        for frames in [false, true] {
-            let (outcome, stored) = run(behaviours, frames);
-            assert_eq!((&outcome, stored.len()), (&expect, copies), "{behaviours:?} {frames}");
-        }
+        let (outcome, stored) = run(behaviours);
+        assert_eq!((outcome, stored.len()), (expect, copies), "{behaviours:?}");
     }
     for behaviours in
         [[Fail, Fail, Store], [Silent, Fail, Store], [Silent, Silent, Store], [RejectOnly("a"), Fail, Silent]]
     {
-        assert!(matches!(run(behaviours, true).0, Err(ReplicateError::Quorum(_))), "{behaviours:?}");
+        assert!(matches!(run(behaviours).0, Err(ReplicateError::Quorum(_))), "{behaviours:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_hung_ingester_does_not_use_up_the_bytes_in_flight() {
+    const BUDGET_BYTES: usize = 1 << 20;
+    const LINE_BYTES: usize = 16 << 10;
     let (clients, stored) = ingesters([Behaviour::Store, Behaviour::Silent, Behaviour::Store]);
     let metrics = Arc::new(Metrics::register(&mut Registry::default(), &skald_config::LimitsHandle::default(), 3));
-    let replicator = Replicator::new(clients, false, Duration::from_secs(5), "d".into(), metrics);
+    let replicator = Replicator {
+        budget: Arc::new(Semaphore::new(BUDGET_BYTES)),
+        stragglers: Arc::new(Stragglers::new(BUDGET_BYTES / 2)),
+        ..Replicator::new(clients, Duration::from_secs(5), "d".into(), metrics)
+    };
     let tenant = TenantId::new("t").unwrap();
+    // A frame of random bytes is as large as its line.
+    let mut line = vec![0; LINE_BYTES];
+    StdRng::seed_from_u64(1).fill_bytes(&mut line);
     let mut builder = StreamBatchBuilder::with_capacity(8);
-    builder.push(Timestamp(1), &vec![b'x'; 1 << 20], []);
+    builder.push(Timestamp(1), &line, []);
     let batch = builder.finish(&Labels::from_pairs([("app", "a")]), 1).unwrap();
-    let pushes = 2 * (BACKGROUND_BYTES_MAX >> 20);
+    let pushes = 2 * BUDGET_BYTES / LINE_BYTES;
     let start = tokio::time::Instant::now();
     for number in 0..pushes {
         let batches = vec![PlacedBatch { token: 1, batch: batch.clone() }];
@@ -91,7 +99,7 @@ async fn a_replaced_ingester_gets_pushes_again() {
         _ => working(&any),
     });
     let metrics = Arc::new(Metrics::register(&mut Registry::default(), &skald_config::LimitsHandle::default(), 3));
-    let replicator = Replicator::new(clients, true, Duration::from_secs(1), "d".into(), metrics);
+    let replicator = Replicator::new(clients, Duration::from_secs(1), "d".into(), metrics);
     for instance in &usual[..2] {
         replicator.failures.record(ReplicaId::of(&instance.id), Some(&RpcError::Unavailable("gone".into())));
     }
