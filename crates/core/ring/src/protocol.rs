@@ -5,14 +5,15 @@ use crate::{INDEX_GATEWAY_RING, INGESTER_RING, Record, RingConfig, Rings, State}
 /// The version of this release.
 pub const PROTOCOL: u32 = 3;
 
-/// The oldest version beside which this release can run. Skald 1.3.0 is the first to announce it.
+/// The oldest version beside which this release can run. Skald 1.4.0 announces it, but so does 1.3.0, which therefore
+/// cannot be refused here.
 const PEERS_FROM: u32 = 3;
 
 /// A running member beside which this release cannot run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "this process refuses to join: the {ring} {id} runs Skald {version}, and a rolling upgrade must come from 1.3.0 \
-     or later. Upgrade all processes to 1.3.0 first, or stop them all before you start this version"
+    "this process refuses to join: the {ring} {id} runs Skald {version}, and a rolling upgrade must come from 1.4.0 \
+     or later. Upgrade all processes to 1.4.0 first, or stop them all before you start this version"
 )]
 pub struct OldMember {
     ring: String,

@@ -4121,9 +4121,6 @@ pub struct ValuesRequest {
     /// If not empty, only these are counted, and exactly.
     #[prost(message, repeated, tag = "1")]
     pub only: ::prost::alloc::vec::Vec<FieldValue>,
-    /// Always true. Without it, queriers of 1.3.0 name fields by their labels.
-    #[prost(bool, tag = "103")]
-    pub own_names: bool,
     /// Also asks for the templates of values, and for the buckets of numbers.
     #[prost(bool, tag = "2")]
     pub derives: bool,
@@ -4216,9 +4213,6 @@ pub struct ValueCounts {
     pub seen_values: u64,
     #[prost(message, repeated, tag = "4")]
     pub fields: ::prost::alloc::vec::Vec<FieldCounts>,
-    /// Confirms `derives`. Frontends of 1.3.0 require it.
-    #[prost(bool, tag = "5")]
-    pub has_derived: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FieldCounts {
@@ -4441,13 +4435,13 @@ pub struct PickTask {
 pub mod pick_task {
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Pick {
+        /// The lines with the largest values of this label. Only frontends of 1.4.0 send it, in place of `ranked`.
         #[prost(string, tag = "2")]
         Largest(::prost::alloc::string::String),
         #[prost(uint64, tag = "3")]
         HashedFrom(u64),
         #[prost(message, tag = "4")]
         Near(super::NearPositions),
-        /// Any ranking that `largest` cannot express.
         #[prost(message, tag = "5")]
         Ranked(super::Ranking),
     }
@@ -4542,9 +4536,6 @@ pub struct TaskOutcome {
     /// Number of tasks that the scheduler's queriers run at once. Set by the scheduler.
     #[prost(uint32, tag = "70")]
     pub slots: u32,
-    /// Confirms the field of this name in the request. Frontends of 1.3.0 require it.
-    #[prost(bool, tag = "90")]
-    pub no_optimizations: bool,
     /// As in the basis, which not every outcome has.
     #[prost(uint32, tag = "103")]
     pub semantics_version: u32,

@@ -385,7 +385,6 @@ mod tests {
                 SurveyKind::Values { only: vec![("f".into(), "v".into())], derives: true },
                 Question::Values(pb::ValuesRequest {
                     only: vec![pb::FieldValue { field: "f".into(), value: "v".into() }],
-                    own_names: true,
                     derives: true,
                 }),
             ),

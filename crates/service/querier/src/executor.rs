@@ -73,7 +73,6 @@ impl Executor {
     /// Decodes and runs the task of a request. Failures are part of the outcome. Dropping the future cancels the task.
     pub(crate) async fn execute(&self, request: pb::ExecuteRequest, jobs: Jobs) -> pb::TaskOutcome {
         let cost = TaskCost::of(&request, jobs);
-        let no_optimizations = cost.optimizations.are_off();
         let (result, stats) = match task::decode(request) {
             Ok((tenant, task)) => self.run_with_cost(&tenant, cost, |attempt| run_once(attempt, &task)).await,
             Err(error) => (Err(error.into()), cost.to_stats()),
@@ -85,12 +84,7 @@ impl Executor {
             };
             pb::TaskOutcome { outcome: Some(outcome), ..pb::TaskOutcome::default() }
         });
-        pb::TaskOutcome {
-            stats: Some(stats),
-            no_optimizations,
-            semantics_version: skald_logql::SEMANTICS_VERSION,
-            ..done
-        }
+        pb::TaskOutcome { stats: Some(stats), semantics_version: skald_logql::SEMANTICS_VERSION, ..done }
     }
 
     /// Runs a task and records its metrics. `task` makes one attempt. Returns its result and the cost of all attempts.

@@ -60,12 +60,12 @@ mod tests {
             let ring = RingConfig::default();
             check_once_joined(gossip.clone(), "own".into(), ring, fatal_error.clone(), lifecycle.clone()).await;
         };
-        meet(PROTOCOL, "1.3.0").await;
+        meet(PROTOCOL, "1.4.0").await;
         assert_eq!(fatal_error.get(), None);
 
         meet(2, "1.2.0").await;
         lifecycle.stop_requested().await;
         let error = fatal_error.get().unwrap();
-        assert!(error.contains("the ingester a runs Skald 1.2.0") && error.contains("to 1.3.0 first"), "{error}");
+        assert!(error.contains("the ingester a runs Skald 1.2.0") && error.contains("to 1.4.0 first"), "{error}");
     }
 }

@@ -161,7 +161,7 @@ impl TryFrom<pb::SurveyTask> for SurveyTask {
             Question::Fields(pb::FieldsRequest { name, limit, all, own_names }) => {
                 SurveyKind::Fields { name, limit, all, own_names }
             }
-            Question::Values(pb::ValuesRequest { only, derives, .. }) => {
+            Question::Values(pb::ValuesRequest { only, derives }) => {
                 let only = only.into_iter().map(|only| (only.field, only.value)).collect();
                 SurveyKind::Values { only, derives }
             }

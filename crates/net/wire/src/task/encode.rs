@@ -32,10 +32,6 @@ fn log(task: LogTask) -> pb::LogTask {
 
 fn pick(task: PickTask) -> pb::PickTask {
     let pick = match task.pick {
-        // Every version knows this form.
-        Pick::Ranked(Ranking { order: RankOrder::Top(label), per, .. }) if per.is_empty() => {
-            pick_task::Pick::Largest(label)
-        }
         Pick::Ranked(Ranking { order, count, per }) => pick_task::Pick::Ranked(pb::Ranking {
             label: order.label().unwrap_or_default().to_owned(),
             descending: matches!(order, RankOrder::Last | RankOrder::Top(_)),
@@ -115,7 +111,7 @@ fn survey(task: SurveyTask) -> pb::SurveyTask {
         }
         SurveyKind::Values { only, derives } => {
             let only = only.into_iter().map(|(field, value)| pb::FieldValue { field, value }).collect();
-            Question::Values(pb::ValuesRequest { only, own_names: true, derives })
+            Question::Values(pb::ValuesRequest { only, derives })
         }
         SurveyKind::Examples { limit } => Question::Examples(limit),
         SurveyKind::Counts { patterns, step_ns } => Question::Counts(pb::CountsRequest { patterns, step_ns }),

@@ -120,7 +120,7 @@ impl Shares {
     }
 }
 
-/// Returns the demands at `peer`, or none if it is silent or of a release that does not tell.
+/// Returns the demands at `peer`, or none if it does not answer.
 async fn ask(peer: &dyn DistributorApi, request: pb::DemandRequest) -> Vec<pb::TenantDemand> {
     match timeout(INTERVAL, peer.demand(request)).await {
         Ok(Ok(response)) => response.tenants,

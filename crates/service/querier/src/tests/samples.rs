@@ -31,7 +31,7 @@ fn nested_line(i: usize) -> (&'static str, String) {
 
 fn values(only: &[(&str, &str)]) -> Question {
     let only = only.iter().map(|&(field, value)| pb::FieldValue { field: field.into(), value: value.into() });
-    Question::Values(pb::ValuesRequest { only: only.collect(), own_names: true, derives: false })
+    Question::Values(pb::ValuesRequest { only: only.collect(), derives: false })
 }
 
 /// Returns all lines, and those of each field and value. The empty value has the lines with the field.

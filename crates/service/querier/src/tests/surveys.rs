@@ -146,7 +146,7 @@ async fn lines_of_any_format_have_the_fields_of_the_reader_wherever_rows_are() {
         values.collect()
     };
     let [in_memory, others @ ..] = worlds_of(line_of_any_format).await;
-    let values = || Question::Values(pb::ValuesRequest { only: Vec::new(), own_names: true, derives: false });
+    let values = || Question::Values(pb::ValuesRequest { only: Vec::new(), derives: false });
     let all = counted(run_query(&in_memory, task(ALL, values())).await);
     let failures = (0..ROWS).filter(|&i| i % 8 != 7 && line_of_any_format(i).1.contains("502")).count() as u64;
     let of_status = all[&("status".to_owned(), "502".to_owned())];
@@ -183,7 +183,7 @@ async fn a_name_in_a_label_in_metadata_and_in_the_line_counts_once_wherever_rows
         };
         for location in [Location::Memory(0), Location::Flushed(0), Location::Folded] {
             let world = World::new(&Vec::from_iter((0..600).map(|i| (one(i), vec![location])))).await;
-            let values = Question::Values(pb::ValuesRequest { only: Vec::new(), own_names: true, derives: false });
+            let values = Question::Values(pb::ValuesRequest { only: Vec::new(), derives: false });
             let mut fields = run_query(&world, task(ALL, values)).await.values.into_iter().flat_map(|it| it.fields);
             let field = fields.find(|field| field.present.as_ref().unwrap().text == "app_extracted").unwrap();
             let counts = BTreeMap::from_iter(field.values.iter().map(|value| (&*value.text, value.lines)));
@@ -197,7 +197,7 @@ async fn renamed_metadata_and_metadata_of_that_name_count_once() {
     let metadata = Some(["app", "app_extracted"].map(|key| (key.to_owned(), b"m".to_vec())).to_vec());
     let one = |i: usize| Row { metadata: metadata.clone(), ..row("a", time(i), i as u64, &format!(r#"{{"n":{i}}}"#)) };
     let world = World::new(&Vec::from_iter((0..600).map(|i| (one(i), vec![Location::Folded])))).await;
-    let values = Question::Values(pb::ValuesRequest { only: Vec::new(), own_names: true, derives: false });
+    let values = Question::Values(pb::ValuesRequest { only: Vec::new(), derives: false });
     let fields = run_query(&world, task(ALL, values)).await.values.into_iter().flat_map(|it| it.fields);
     let renamed = fields.filter_map(|field| field.present).find(|present| present.text == "app_extracted");
     assert_eq!(renamed.unwrap().lines, 600);
@@ -222,7 +222,7 @@ async fn fields_have_their_own_names_only_on_request_wherever_rows_are() {
         }
         let only = [("결과", "실패"), ("узел_결과", "실패"), ("지역", "실패")];
         let only = only.map(|(field, value)| pb::FieldValue { field: field.into(), value: value.into() }).into();
-        let request = pb::ValuesRequest { only, own_names: true, derives: false };
+        let request = pb::ValuesRequest { only, derives: false };
         let counts = run_query(world, task(ALL, Question::Values(request))).await.values;
         let fields = counts.into_iter().flat_map(|counts| counts.fields);
         let lines =

@@ -31,7 +31,6 @@ pub(super) async fn unoptimized(world: &World, task: Task) -> (Outcome, pb::Task
     let task = Some(pb::QueryTask { task: Some(task) });
     let request = pb::ExecuteRequest { tenant: "t".into(), task, no_optimizations: true, ..Default::default() };
     let outcome = world.executor.execute(request, Default::default()).await;
-    assert!(outcome.no_optimizations);
     (outcome.outcome.unwrap(), outcome.stats.unwrap())
 }
 

@@ -16,7 +16,7 @@ use skald_usage::Meter;
 use skald_wire::{
     RpcError,
     pb::{self, task_outcome::Outcome},
-    task::{LeafTask, Task},
+    task::Task,
 };
 
 use super::{
@@ -40,16 +40,10 @@ const NO_SCHEDULER: &str = "no query scheduler is connected; is one running, and
 
 /// The oldest [version](skald_logql::SEMANTICS_VERSION) whose results are accepted. Queriers are in no ring, so this is
 /// the only place that can refuse an older one.
-const QUERIERS_FROM_VERSION: u32 = 8;
+const QUERIERS_FROM_VERSION: u32 = 11;
 
 /// Error message for the result of an older querier.
-const TOO_OLD: &str = "a querier or scheduler is older than Skald 1.3.0, and must be upgraded";
-
-/// Error message for a volume that was counted without its filters.
-const FILTERS_IGNORED: &str = "a volume with a matcher on structured metadata needs all queriers to be upgraded";
-
-/// The first [version](skald_logql::SEMANTICS_VERSION) in which the filters of a volume see metadata.
-const FILTERED_VOLUMES_VERSION: u32 = 9;
+const TOO_OLD: &str = "a querier or scheduler is older than Skald 1.4.0, and must be upgraded";
 
 /// Interval for polling the list of schedulers.
 const SCHEDULER_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -248,12 +242,7 @@ impl Dispatcher {
                 }
             }
             let querier = response.as_ref().ok().map(|outcome| outcome.querier.clone());
-            let checked = match &response {
-                // As a server error, it sends the task to another querier.
-                Ok(outcome) if ignores_filters(outcome, task) => Err(QueryError::new(503, FILTERS_IGNORED)),
-                _ => check_response(request, tenant, response),
-            };
-            let error = match checked {
+            let error = match check_response(request, tenant, response) {
                 Ok(done) => return Ok(done),
                 Err(error) if !error.is_transient() => return Err(error),
                 Err(error) => error,
@@ -333,15 +322,6 @@ fn to_message(
         history_before_ns,
         ticket: request.ticket.as_ref().map(|ticket| ticket.to_message()),
     })
-}
-
-/// Returns whether `response` is a volume whose filters saw no metadata. They may be a user's selector.
-fn ignores_filters(response: &pb::TaskOutcome, task: &impl TaskKind) -> bool {
-    if response.semantics_version >= FILTERED_VOLUMES_VERSION || !matches!(response.outcome, Some(Outcome::Metric(_))) {
-        return false;
-    }
-    let (Task::Metric(metric) | Task::Leaf(LeafTask { metric, .. })) = task.clone().into_task() else { return false };
-    metric.without_metadata && metric.query.contains("} | ")
 }
 
 /// Separates a successful outcome from transport and task errors, and notes the state that it has read.

@@ -45,7 +45,7 @@ pub(super) struct Scheduler {
     pub(super) slots: AtomicUsize,
     /// Whether each task has asked for no optimisations.
     pub(super) no_optimizations: Mutex<Vec<bool>>,
-    /// The number of queriers of release 1.2.0. A task tries them first.
+    /// The number of queriers of release 1.3.0. A task tries them first.
     pub(super) old_queriers: AtomicUsize,
     /// The ticket of each task.
     pub(super) tickets: Mutex<Vec<Option<pb::QueryTicket>>>,
@@ -76,9 +76,8 @@ impl SchedulerApi for Scheduler {
             stats: Some(stats),
             querier,
             omissions: self.omissions.lock().clone(),
-            no_optimizations: request.no_optimizations,
             basis,
-            semantics_version: if is_old { 5 } else { skald_logql::SEMANTICS_VERSION },
+            semantics_version: if is_old { 8 } else { skald_logql::SEMANTICS_VERSION },
             slots: self.slots.load(Ordering::Relaxed) as u32,
             has_begun: self.has_places.load(Ordering::Relaxed),
         })

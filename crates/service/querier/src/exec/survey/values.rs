@@ -96,13 +96,7 @@ impl Survey for ValueSurvey {
             bucket_lines: field.buckets.values().copied().collect(),
         });
         let (lines, unlisted_max, seen_values) = (counts.lines, counts.unlisted_max, counts.seen_values);
-        let values = vec![pb::ValueCounts {
-            lines,
-            unlisted_max,
-            seen_values,
-            fields: fields.collect(),
-            has_derived: counts.derives,
-        }];
+        let values = vec![pb::ValueCounts { lines, unlisted_max, seen_values, fields: fields.collect() }];
         pb::SurveyOutcome { values, ..Default::default() }
     }
 }

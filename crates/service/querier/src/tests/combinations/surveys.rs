@@ -47,7 +47,7 @@ pub(super) async fn check(
         .iter()
         .all(|stage| matches!(stage, Stage::LineFilter(_) | Stage::Search(_) | Stage::LabelFilter(_)));
     let counts = |outcome: &pb::SurveyOutcome| counts(outcome, !has_parser);
-    let values = |only| Question::Values(pb::ValuesRequest { only, own_names: true, derives: false });
+    let values = |only| Question::Values(pb::ValuesRequest { only, derives: false });
     let plain = &random.pick(layouts).1;
     let listed = counts(&run(plain, &values(Vec::new()), Optimizations::Off).await?);
     let lines = reference::log(&log, &LogRequest { limit: usize::MAX, ..*request }, rows).len() as u64;
