@@ -102,18 +102,11 @@ impl Dispatcher {
     ///
     /// # Errors
     /// If the task fails or cannot be run.
-    pub(crate) async fn run<T: TaskKind>(&self, request: &RequestContext, mut task: T) -> Result<Done<T>, QueryError> {
-        let sources = request.scope.sources();
-        if let [only] = sources
-            && !request.scope.is_multi_tenant()
-        {
-            let is_as_written = only.bound.is_open() && !task.query_mut().is_some_and(|it| only.may_test_metadata(it));
-            return match is_as_written {
-                true => self.send(request, only, task).await,
-                false => self.run_for(request, 0, task).await?.map(|(_, done)| done).ok_or_else(unexpected_outcome),
-            };
+    pub(crate) async fn run<T: TaskKind>(&self, request: &RequestContext, task: T) -> Result<Done<T>, QueryError> {
+        if !request.scope.is_multi_tenant() {
+            return self.run_for(request, 0, task).await?.map(|(_, done)| done).ok_or_else(unexpected_outcome);
         }
-        let per_tenant = task.per_tenant();
+        let (sources, per_tenant) = (request.scope.sources(), task.per_tenant());
         let parts =
             try_join_all((0..sources.len()).map(|source| self.run_for(request, source, per_tenant.clone()))).await?;
         let (mut stats, mut charged, mut outcomes) = (Stats::default(), 0, Vec::new());
@@ -136,7 +129,9 @@ impl Dispatcher {
         mut task: T,
     ) -> Result<Option<(Option<Arc<Rewritten>>, Done<T>)>, QueryError> {
         let (source, mut query) = (&request.scope.sources()[number], None);
-        if let Some(text) = task.query_mut() {
+        if let Some(text) = task.query_mut()
+            && request.scope.may_rewrite(text)
+        {
             let (scope, original) = (request.scope.clone(), std::mem::take(text));
             let rewritten = match source.rewritten(&original) {
                 Some(known) => known,

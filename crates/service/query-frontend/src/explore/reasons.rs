@@ -119,8 +119,7 @@ impl<'a> Inquiry<'a> {
 
     async fn of_log(self, log: &LogExpr) -> Result<Option<Reason>, QueryError> {
         // Matchers on metadata are explained as the filters that they stand for.
-        let log = &mut log.clone();
-        log.move_to_filters(&|name| self.request.scope.tests_metadata(name));
+        let log = &self.request.scope.with_label_matchers(log.clone());
         let selector = LogExpr { matchers: log.matchers.clone(), stages: Vec::new() };
         if self.is_empty(&selector).await? {
             let range = requested_range(self.start_ns, self.end_ns);

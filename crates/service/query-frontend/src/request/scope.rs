@@ -1,7 +1,8 @@
 //! The tenants that a request reads, and the streams that it may see in each.
 //!
-//! Every task with a bound, several tenants or a matcher on metadata passes through [`Scope::rewrite`] before it is sent,
-//! regardless of the endpoint. Queriers receive plain LogQL for one tenant, so they need no knowledge of users.
+//! [`Scope::rewrite`] adds the user's selector to a query, and then turns its matchers on metadata into filters. It does so
+//! once for each tenant and query of a request, and the dispatcher sends no task without it, regardless of the endpoint.
+//! Queriers receive plain LogQL for one tenant, so they need no knowledge of users.
 
 use std::{
     collections::HashMap,
@@ -57,11 +58,6 @@ impl TenantScope {
     /// The settings that name the metadata which matchers test.
     pub(crate) fn settings(&self) -> &DemoteLabels {
         &self.limits.demote_labels
-    }
-
-    /// Returns false only if `query` has no matcher on metadata. It does not parse the query.
-    pub(crate) fn may_test_metadata(&self, query: &str) -> bool {
-        query.contains(DETECTED_LEVEL) || self.settings().metadata.iter().any(|name| query.contains(name))
     }
 
     /// Returns `query` for this tenant, if it has been rewritten before.
@@ -164,6 +160,15 @@ impl Scope {
         all.reduce(|a, b| Arc::new(strictest(&a, &b))).expect("a request has a tenant")
     }
 
+    /// Returns false only if [`Scope::rewrite`] would change nothing in `query`. It does not parse the query.
+    pub(crate) fn may_rewrite(&self, query: &str) -> bool {
+        let mut listed = self.sources.iter().flat_map(|source| &source.settings().metadata);
+        self.is_multi_tenant
+            || self.hides_streams()
+            || query.contains(DETECTED_LEVEL)
+            || listed.any(|name| query.contains(name))
+    }
+
     /// Rewrites `query` for the tenant at index `source`. Returns `None` if its matchers exclude that tenant. CPU-bound.
     pub(crate) fn rewrite(&self, source: usize, query: &str) -> Result<Option<Arc<Rewritten>>, QueryError> {
         let TenantScope { tenant, bound, limits, rewritten, .. } = &self.sources[source];
@@ -193,6 +198,13 @@ impl Scope {
     pub(crate) fn as_explained(&self, mut expr: Expr) -> Expr {
         expr.test_metadata(&|name| self.tests_metadata(name));
         expr
+    }
+
+    /// Returns `log` with filters in place of the matchers that test metadata for any tenant. For example,
+    /// `{app="a", pod="b"}` becomes `{app="a"} | pod="b"`. The result is for texts and suggestions: it adds no bound.
+    pub(crate) fn with_label_matchers(&self, mut log: LogExpr) -> LogExpr {
+        log.move_to_filters(&|name| self.tests_metadata(name));
+        log
     }
 }
 
@@ -269,6 +281,29 @@ mod tests {
         ];
         assert_eq!(all[0], "q");
         assert_eq!(all.iter().collect::<HashSet<_>>().len(), all.len());
+    }
+
+    #[test]
+    fn a_query_is_sent_as_written_only_if_rewriting_changes_nothing() {
+        let mut skipped = 0;
+        for tenants in [&["a"][..], &["a", "b"]] {
+            for (bound, listed) in [("", ""), ("", "pod"), (r#"{team="x"}"#, ""), (r#"{pod="x"}"#, "pod")] {
+                let demote_labels = DemoteLabels {
+                    metadata: listed.split_whitespace().map(Into::into).collect(),
+                    ..Default::default()
+                };
+                let limits = Arc::new(Limits { demote_labels, ..Limits::default() });
+                let source = |id: &&str| (TenantId::new(id).unwrap(), Bound::parse(bound).unwrap_or_default());
+                let scope = Scope::new(tenants.iter().map(source).collect(), |_| limits.clone());
+                for query in [r#"{app="a"}"#, r#"{app="a", pod="b"}"#, r#"{app="a", detected_level="info"}"#] {
+                    let rewritten = scope.rewrite(0, query).unwrap().unwrap();
+                    let is_unchanged = rewritten.text == query && rewritten.label.is_none();
+                    assert_eq!(scope.may_rewrite(query), !is_unchanged, "{tenants:?} {bound} {listed} {query}");
+                    skipped += usize::from(is_unchanged);
+                }
+            }
+        }
+        assert_eq!(skipped, 3);
     }
 
     #[test]

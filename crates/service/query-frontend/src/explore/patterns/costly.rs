@@ -35,7 +35,7 @@ pub(crate) async fn costly_patterns(
     let mut measured = expr;
     request.scope.sources().iter().for_each(|source| source.bound.apply_to(&mut measured));
     // The matchers of an ingestion rule test only labels.
-    measured.move_to_filters(&|name| request.scope.tests_metadata(name));
+    let measured = request.scope.with_label_matchers(measured);
     engine
         .dispatcher
         .work_cancellable(move |time_slice| {

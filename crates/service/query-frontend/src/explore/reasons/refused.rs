@@ -17,8 +17,7 @@ const TOLD_MAX: usize = 3;
 impl Inquiry<'_> {
     /// Returns the `reason` why `log` finds nothing, and the refusals and expired lines of its streams.
     pub(super) async fn with_refusals(self, log: &LogExpr, reason: Reason) -> Vec<Reason> {
-        let mut log = log.clone();
-        log.move_to_filters(&|name| self.request.scope.tests_metadata(name));
+        let log = self.request.scope.with_label_matchers(log.clone());
         let selector = LogExpr { matchers: log.matchers, stages: Vec::new() }.to_string();
         let request = RefusalsRequest::of_query(self.start_ns, self.end_ns);
         let selected = (self.request.scope.clone(), selector.clone());
