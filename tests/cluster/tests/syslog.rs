@@ -166,6 +166,19 @@ async fn logger_and_tls_clients() -> Result<()> {
     skald.interrupt().await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_problem_with_a_connection_is_logged_as_no_rejection() -> Result<()> {
+    let address = format!("{}:1514", own_address());
+    let listeners = json!([{"listen_address": address, "tenant": "t"}]);
+    let cluster = cluster_of(Topology::single_process().with("syslog.listeners", &listeners.to_string())).await;
+    let mut connection = tokio::net::TcpStream::connect(&address).await?;
+    connection.write_all(b"GET / HTTP/1.1\r\n\r\n").await?;
+    let log = || fs::read_to_string(cluster.processes()[0].log());
+    until("the problem is logged", async || Ok(log()?.contains("sends an HTTP request"))).await?;
+    ensure!(!log()?.contains("pushes were refused"), "{}", log()?);
+    Ok(())
+}
+
 /// Starts rsyslog, which is killed on drop.
 fn rsyslog(folder: &Path, address: Ipv4Addr) -> Result<Started> {
     let config = folder.join("rsyslog.conf");

@@ -20,7 +20,6 @@ use crate::{
     admission::PlacedBatch,
     push::{AcceptedStream, Push, PushError, Reason, RejectedLines, excerpt::shorten},
     quota::{CatchUp, Ticket},
-    report::Reporter,
 };
 
 /// Timeout at shutdown for ingester requests that have outlived their push.
@@ -59,7 +58,6 @@ pub(crate) struct Delivery {
     ingester_ring: Arc<dyn Fn() -> Arc<RingView> + Send + Sync>,
     catch_up: Arc<CatchUp>,
     combiner: Combiner,
-    reporter: Reporter,
     meter: Arc<Meter>,
 }
 
@@ -68,10 +66,9 @@ impl Delivery {
         ingester_ring: Arc<dyn Fn() -> Arc<RingView> + Send + Sync>,
         catch_up: Arc<CatchUp>,
         replicator: Replicator,
-        reporter: Reporter,
         meter: Arc<Meter>,
     ) -> Self {
-        Self { ingester_ring, catch_up, combiner: Combiner::new(replicator), reporter, meter }
+        Self { ingester_ring, catch_up, combiner: Combiner::new(replicator), meter }
     }
 
     /// Sends the rows to their replicas. Backlog first waits for its turn.
@@ -79,7 +76,7 @@ impl Delivery {
         let Push { sender, limits, tally, .. } = push;
         let mut streams = prepared.streams;
         let failed = |error: PushError| {
-            tally.fail_streams(error.reason(), &streams);
+            tally.fail_streams(error.reason(), error.log_text(), &streams);
             error
         };
         let permit = match prepared.ticket {
@@ -92,11 +89,10 @@ impl Delivery {
             permit.finish(matches!(stored, Err(ReplicateError::Quorum(_) | ReplicateError::Busy)));
         }
         let rejected = stored.map_err(|error| failed(error.into()))?;
-        if let Some(RejectedStreams { first, hashes, lines, bytes, has_failure }) = rejected {
+        if let Some(RejectedStreams { first, hashes, lines, has_failure }) = rejected {
             let is_rejected = |stream: &AcceptedStream| hashes.contains(&stream.labels.hash64());
-            tally.fail_streams(Reason::StreamLimit, streams.iter().filter(|stream| is_rejected(stream)));
             let text = shorten(first.message);
-            self.reporter.discard(sender, &first.reason, lines, bytes, &text);
+            tally.fail_streams(Reason::StreamLimit, text.clone(), streams.iter().filter(|stream| is_rejected(stream)));
             match (prepared.at_stream_limit, first.status) {
                 (AtStreamLimit::Discard, _) if !has_failure => streams.retain(|stream| !is_rejected(stream)),
                 (_, 429) => return Err(PushError::Limited(text)),

@@ -27,18 +27,13 @@ pub(crate) use self::{
     otlp_grpc::router as grpc_router,
     receive::{INFLIGHT_PUSHES_MAX, Receiver},
 };
-use crate::{pipeline::Pipeline, report::Reporter};
+use crate::pipeline::Pipeline;
 
 /// The routes of all protocols.
-pub(crate) fn router(
-    receiver: &Arc<Receiver>,
-    documents: &Arc<Documents>,
-    pipeline: &Arc<Pipeline>,
-    reporter: &Reporter,
-) -> Router {
+pub(crate) fn router(receiver: &Arc<Receiver>, documents: &Arc<Documents>, pipeline: &Arc<Pipeline>) -> Router {
     loki::router(Arc::clone(receiver))
         .merge(grpc_router(Arc::clone(receiver)))
-        .merge(elasticsearch::router(Arc::clone(documents), reporter.clone()))
+        .merge(elasticsearch::router(Arc::clone(documents), pipeline.reporter.clone()))
         .merge(json_lines::router(Arc::clone(documents)))
         .merge(journal::router(Arc::clone(pipeline)))
 }

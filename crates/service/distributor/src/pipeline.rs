@@ -4,7 +4,7 @@
 //! 2. The decoder calls the [`Preparer`] in `prepare`. That applies the rules which `tenant_rules` has compiled, admits
 //!    the entries, charges the quota and encodes the rows. `expiry` counts those that are past their retention period.
 //! 3. [`Delivery`] sends the rows to their replicas and waits for the quorum.
-//! 4. The lines that are not stored, or have expired, enter the record of refusals.
+//! 4. The lines that are not stored, or have expired, are reported, see [`Reporter::rejected`].
 
 mod age;
 mod expiry;
@@ -35,7 +35,7 @@ pub(crate) use self::{
 };
 use crate::{
     delivery::{Delivery, Prepared},
-    push::{Push, PushError, Sender},
+    push::{Push, PushError, RejectionEvent, Sender},
     report::Reporter,
 };
 
@@ -88,25 +88,29 @@ impl Pipeline {
         decode: impl FnOnce(&Preparer, &mut Push) -> Result<(Prepared, T), PushError> + Send + 'static,
     ) -> Result<T, PushError> {
         let limits = self.limits.for_tenant(&sender.tenant);
-        let this = Arc::clone(self);
+        let (this, pushing, bytes) = (Arc::clone(self), Arc::clone(&sender), body.len() as u64);
         let memory = Arc::new(Allowance::new(memory));
         let _cancel = CancelOnDrop(Arc::clone(&memory));
         let decoding = blocking(move || {
             let _core = this.workers.begin_push();
             let now = Timestamp(this.clock.now_ns());
             let (trusted, possible) = (this.age_clock.trusted(now), this.possible_times(now));
-            let mut push = Push::new(sender, limits, now, trusted, &possible, body, memory);
+            let mut push = Push::new(pushing, limits, now, trusted, &possible, body, memory);
             let decoded = decode(&this.preparer, &mut push).map_err(|error| push.error_without_secrets(error));
             (push, decoded)
         });
-        let (push, decoded) =
-            decoding.await.map_err(|_| PushError::Unavailable("the push could not be decoded".into()))?;
+        let Ok((push, decoded)) = decoding.await else {
+            let error = PushError::Unavailable("the push could not be decoded".into());
+            self.reporter.rejected(&sender, RejectionEvent::of_push(&error, bytes));
+            return Err(error);
+        };
         let outcome = match decoded {
             Ok((prepared, response)) => self.store(&push, prepared).await.map(|()| response),
             Err(error) => Err(error),
         };
-        let Push { tally, sender, .. } = push;
-        tally.finish(outcome.as_ref().err(), |refusal, amount| self.reporter.record(&sender.tenant, (refusal, amount)));
+        for event in push.tally.finish(outcome.as_ref().err()) {
+            self.reporter.rejected(&sender, event);
+        }
         outcome
     }
 

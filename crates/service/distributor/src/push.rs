@@ -1,9 +1,10 @@
 //! One push while it is decoded: its `sender`, limits, time, body and memory reservation.
 //!
 //! `error` has the failures of a whole push, and `rejection` those of single lines. `excerpt` bounds the input that they quote.
-//! `tally` collects both for the record of refusals.
+//! `tally` collects both as events (`event`), which are reported once the outcome of the push is known.
 
 mod error;
+mod event;
 pub(crate) mod excerpt;
 mod rejection;
 mod sender;
@@ -21,6 +22,7 @@ use self::excerpt::without_quoted;
 pub use self::sender::Sender;
 pub(crate) use self::{
     error::{BLOCKED, PushError, RejectedLines},
+    event::RejectionEvent,
     rejection::{Count, Rejection, Rejections},
     sender::client_and_agent,
     tally::{AcceptedStream, Retry, Tally},

@@ -20,8 +20,7 @@ pub(crate) use self::{
 };
 use crate::{
     admission::{Admitted, footprint::admitted_bytes_max},
-    push::{BLOCKED, Push, PushError, Reason, RejectedLines},
-    report::Reporter,
+    push::{BLOCKED, Push, PushError, RejectedLines},
 };
 
 /// The settings that determine the catch-up rate.
@@ -34,7 +33,6 @@ pub(crate) struct Quota {
     clock: Clock,
     catch_up: Arc<CatchUp>,
     healthy_distributors: Arc<dyn Fn() -> usize + Send + Sync>,
-    reporter: Reporter,
 }
 
 impl Quota {
@@ -43,9 +41,8 @@ impl Quota {
         shares: Arc<Shares>,
         catch_up: Arc<CatchUp>,
         healthy_distributors: Arc<dyn Fn() -> usize + Send + Sync>,
-        reporter: Reporter,
     ) -> Self {
-        Self { rates: TenantRates::default(), shares, clock, catch_up, healthy_distributors, reporter }
+        Self { rates: TenantRates::default(), shares, clock, catch_up, healthy_distributors }
     }
 
     /// Number of distributors that share a tenant's global limits.
@@ -55,29 +52,17 @@ impl Quota {
 
     /// Charges fresh lines to the tenant's rate limit, and backlog to its catch-up rate. Returns a ticket for backlog.
     pub(crate) fn charge(&self, push: &Push, admitted: &Admitted) -> Result<Option<Ticket>, PushError> {
-        self.check_blocked(push, admitted)?;
-        self.check_size(push, admitted)?;
+        check_blocked(push, admitted)?;
+        check_size(push, admitted)?;
         let burst = push.limits.ingestion_burst_bytes();
         // Backlog comes first: dropping its ticket undoes the charge, but tokens for fresh lines cannot be returned.
         let ticket = self.queue_backlog(push, admitted, burst)?;
         let fresh_bytes = admitted.bytes - admitted.backlog().map_or(0, |backlog| backlog.bytes);
         let rate = self.offer(push, Lines::Fresh, fresh_bytes);
         if !self.rates.allow(&push.sender.tenant, rate, burst, &self.clock, fresh_bytes) {
-            return Err(self.over_rate(push, admitted, rate, "limits_config.ingestion_rate_mb"));
+            return Err(over_rate(push, admitted, rate, "limits_config.ingestion_rate_mb"));
         }
         Ok(ticket)
-    }
-
-    fn check_blocked(&self, push: &Push, admitted: &Admitted) -> Result<(), PushError> {
-        let until = match push.limits.block_ingestion_until.parse::<jiff::Timestamp>() {
-            Ok(until) if until.as_nanosecond() > i128::from(push.now.as_nanos()) => until,
-            _ => return Ok(()),
-        };
-        let tenant = &push.sender.tenant;
-        let text = format!("ingestion blocked for user '{tenant}' until '{until}' with status code '{BLOCKED}'");
-        self.reporter.discard(&push.sender, Reason::Blocked.label(), admitted.lines, admitted.bytes, &text);
-        let lines = admitted.lines + admitted.rejections.lines();
-        Err(PushError::Blocked(RejectedLines { partial: false, lines, text }))
     }
 
     /// Notes that the tenant offers `bytes`, and returns the bytes per second of such `lines` that this distributor accepts.
@@ -99,7 +84,7 @@ impl Quota {
         let rate = self.offer(push, Lines::Backlog, backlog.bytes);
         match self.catch_up.enter(&push.sender.tenant, backlog, rate, burst) {
             Ok(ticket) => Ok(Some(ticket)),
-            Err(Deferral::RateTooLow) => Err(self.over_rate(push, admitted, rate, CATCH_UP_SETTINGS)),
+            Err(Deferral::RateTooLow) => Err(over_rate(push, admitted, rate, CATCH_UP_SETTINGS)),
             // Not 429, after which some agents drop the lines.
             Err(Deferral::QueueFull) => {
                 let text = format!("too many pushes of old lines are waiting (see {CATCH_UP_SETTINGS}), try again");
@@ -107,29 +92,38 @@ impl Quota {
             }
         }
     }
+}
 
-    fn check_size(&self, push: &Push, admitted: &Admitted) -> Result<(), PushError> {
-        let (Admitted { lines, bytes, .. }, max) = (admitted, admitted_bytes_max(&push.limits));
-        if *bytes <= max {
-            return Ok(());
-        }
-        let text =
-            format!("the push has {bytes} bytes of lines and metadata, and the limit is {max}: send smaller batches");
-        self.reporter.discard(&push.sender, Reason::PushTooLarge.label(), *lines, *bytes, &text);
-        Err(PushError::TooLarge(text))
-    }
+fn check_blocked(push: &Push, admitted: &Admitted) -> Result<(), PushError> {
+    let until = match push.limits.block_ingestion_until.parse::<jiff::Timestamp>() {
+        Ok(until) if until.as_nanosecond() > i128::from(push.now.as_nanos()) => until,
+        _ => return Ok(()),
+    };
+    let tenant = &push.sender.tenant;
+    let text = format!("ingestion blocked for user '{tenant}' until '{until}' with status code '{BLOCKED}'");
+    let lines = admitted.lines + admitted.rejections.lines();
+    Err(PushError::Blocked(RejectedLines { partial: false, lines, text }))
+}
 
-    /// Reports a push that exceeds `rate`, and returns the error for the client.
-    fn over_rate(&self, push: &Push, admitted: &Admitted, rate: f64, settings: &str) -> PushError {
-        let rate = rate as u64;
-        let tenant = &push.sender.tenant;
-        let Admitted { lines, bytes, .. } = *admitted;
-        let text = format!(
-            "ingestion rate limit exceeded for user {tenant} (limit: {rate} bytes/sec, see {settings}) while attempting to ingest '{lines}' lines totaling '{bytes}' bytes, reduce log volume or contact your Skald administrator to see if the limit can be increased"
-        );
-        self.reporter.discard(&push.sender, Reason::RateLimited.label(), lines, bytes, &text);
-        PushError::Limited(text)
+fn check_size(push: &Push, admitted: &Admitted) -> Result<(), PushError> {
+    let (bytes, max) = (admitted.bytes, admitted_bytes_max(&push.limits));
+    if bytes <= max {
+        return Ok(());
     }
+    let text =
+        format!("the push has {bytes} bytes of lines and metadata, and the limit is {max}: send smaller batches");
+    Err(PushError::TooLarge(text))
+}
+
+/// Returns the error for a push that exceeds `rate`.
+fn over_rate(push: &Push, admitted: &Admitted, rate: f64, settings: &str) -> PushError {
+    let rate = rate as u64;
+    let tenant = &push.sender.tenant;
+    let Admitted { lines, bytes, .. } = *admitted;
+    let text = format!(
+        "ingestion rate limit exceeded for user {tenant} (limit: {rate} bytes/sec, see {settings}) while attempting to ingest '{lines}' lines totaling '{bytes}' bytes, reduce log volume or contact your Skald administrator to see if the limit can be increased"
+    );
+    PushError::Limited(text)
 }
 
 /// Token buckets of all tenants.

@@ -1,11 +1,11 @@
-//! Reports rejected lines, records without a time and failed pushes to the operator, in the `metrics` and in the `rejection_log`.
-//! Tenants see them in the record of refusals, which has neither senders nor error texts.
+//! Reports each rejection in three places: to the operator in the `metrics` and the `rejection_log`, and to the tenant in the
+//! record of refusals, which has neither senders nor error texts. Also limits the rate of other warnings about senders.
 
 mod limit_metrics;
 mod metrics;
 mod rejection_log;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use axum::http::request::Parts;
 use skald_model::{TenantId, Timestamp};
@@ -15,10 +15,7 @@ use skald_usage::{Amount, Meter, Refusal};
 pub(crate) use self::metrics::Metrics;
 use self::rejection_log::{RejectionLog, Summary};
 use crate::{
-    push::{
-        Count, PushError, Reason, Rejections, Sender, client_and_agent,
-        excerpt::{shorten, without_quoted},
-    },
+    push::{Count, Reason, RejectionEvent, Sender, client_and_agent},
     tenants::PerTenant,
 };
 
@@ -31,18 +28,27 @@ pub(crate) struct Reporter {
     metrics: Arc<Metrics>,
     log: RejectionLog,
     pub(crate) refusals: Arc<Meter>,
-    /// The time of each tenant's last warning about records without a time.
-    undated_warnings: Arc<PerTenant<Option<Timestamp>>>,
+    /// For each tenant and kind of warning, the time of the last one.
+    warned: Arc<PerTenant<HashMap<&'static str, Timestamp>>>,
 }
 
 impl Reporter {
     pub(crate) fn new(metrics: Arc<Metrics>, refusals: Arc<Meter>) -> Self {
-        Self { metrics, log: RejectionLog::default(), refusals, undated_warnings: Arc::default() }
+        Self { metrics, log: RejectionLog::default(), refusals, warned: Arc::default() }
     }
 
-    /// Adds a row to the record of refusals.
-    pub(crate) fn record(&self, tenant: &TenantId, (refusal, amount): (Refusal, Amount)) {
-        self.refusals.refused(Some(tenant), refusal, amount);
+    /// Enters a rejection into the record, the metrics and the log.
+    pub(crate) fn rejected(&self, sender: &Sender, event: RejectionEvent) {
+        for (refusal, amount) in event.rows {
+            self.refusals.refused(Some(&sender.tenant), refusal, amount);
+        }
+        let Some(Count { reason, entries: lines, bytes, example: error }) = event.total else { return };
+        // Agents retry after the first two reasons, and syslog listeners have a metric of their own.
+        if !matches!(reason, Reason::BrokenOff | Reason::Unavailable | Reason::SyslogDropped) {
+            self.metrics.discarded(&sender.tenant, reason.label(), lines, bytes);
+        }
+        let Sender { tenant, client, user_agent } = sender.clone();
+        self.log.note(Some(tenant), reason.name(), Summary { pushes: 1, lines, bytes, client, user_agent, error });
     }
 
     /// Counts and logs a push that has no tenant to trust, by reason alone.
@@ -72,25 +78,6 @@ impl Reporter {
         );
     }
 
-    /// Counts rejected lines in the metrics and logs them.
-    pub(crate) fn discard(&self, sender: &Arc<Sender>, reason: &str, lines: u64, bytes: u64, error: &str) {
-        self.metrics.discarded(&sender.tenant, reason, lines, bytes);
-        self.log_rejection(sender, reason, lines, bytes, error);
-    }
-
-    /// Counts and logs the entries that admission has rejected.
-    pub(crate) fn discard_entries(&self, sender: &Arc<Sender>, rejections: &Rejections) {
-        for Count { reason, entries, bytes, example } in rejections.counts() {
-            // Parser errors quote their input, which may be a log line.
-            let example = match reason {
-                Reason::Unreadable => format!("cannot parse {}", shorten(without_quoted(example))),
-                _ => example.clone(),
-            };
-            self.metrics.discarded(&sender.tenant, reason.label(), *entries, *bytes);
-            self.log_rejection(sender, reason.name(), *entries, *bytes, &example);
-        }
-    }
-
     /// Counts and logs records in which no time was found.
     pub(crate) fn undated(&self, sender: &Sender, records: u64, now: Timestamp) {
         if records == 0 {
@@ -98,10 +85,7 @@ impl Reporter {
         }
         let Sender { tenant, client, user_agent } = sender;
         self.metrics.undated(tenant, records);
-        let last_warning = self.undated_warnings.get(tenant, now);
-        let mut last_warning = last_warning.lock();
-        if last_warning.is_none_or(|last| last > now || last.later_by(UNDATED_INTERVAL) <= now) {
-            *last_warning = Some(now);
+        if self.is_warning_due(tenant, "undated", UNDATED_INTERVAL, now) {
             tracing::warn!(
                 %tenant, records, client, user_agent,
                 "no usable time was found in some records, so they got their time of arrival; in JSON, name the field with time_field, or for Kafka with timestamp_fields"
@@ -109,32 +93,21 @@ impl Reporter {
         }
     }
 
-    /// Logs a rejection.
-    pub(crate) fn log_rejection(&self, sender: &Arc<Sender>, reason: &str, lines: u64, bytes: u64, error: &str) {
-        let Sender { tenant, client, user_agent } = Sender::clone(sender);
-        self.log.note(
-            Some(tenant),
-            reason,
-            Summary { pushes: 1, lines, bytes, client, user_agent, error: error.into() },
-        );
-    }
-
-    /// Counts and logs a push that failed as a whole, either before parsing or through no fault of its lines. `bytes`
-    /// is the size of the body, as far as it is known.
-    pub(crate) fn failure(&self, sender: &Arc<Sender>, bytes: u64, error: &PushError) {
-        let bytes = error.body_bytes(bytes);
-        match error {
-            PushError::Body(cause) => {
-                // The error quotes the unreadable input, which may be a log line.
-                self.discard(sender, error.reason().label(), 1, bytes, &shorten(without_quoted(&cause.to_string())));
-            }
-            // Agents retry these, so no line is discarded.
-            PushError::Aborted(text) => self.log_rejection(sender, "broken_off", 0, bytes, text),
-            PushError::Busy(text) => self.log_rejection(sender, "busy", 0, bytes, text),
-            PushError::Unavailable(text) => self.log_rejection(sender, "unavailable", 0, bytes, text),
-            // These were counted where their lines were rejected.
-            PushError::Rejected(_) | PushError::Limited(_) | PushError::TooLarge(_) | PushError::Blocked(_) => {}
+    /// Returns true at most once per `interval` for each tenant and `kind` of warning.
+    pub(crate) fn is_warning_due(
+        &self,
+        tenant: &TenantId,
+        kind: &'static str,
+        interval: Duration,
+        now: Timestamp,
+    ) -> bool {
+        let warned = self.warned.get(tenant, now);
+        let mut warned = warned.lock();
+        let is_due = warned.get(kind).is_none_or(|&last| last > now || last.later_by(interval) <= now);
+        if is_due {
+            warned.insert(kind, now);
         }
+        is_due
     }
 
     /// Logs the rejections that are still waiting for their line.

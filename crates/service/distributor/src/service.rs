@@ -59,7 +59,6 @@ pub struct DistributorParts<'r> {
 pub struct Distributor {
     pub(crate) receiver: Arc<Receiver>,
     pub(crate) pipeline: Arc<Pipeline>,
-    pub(crate) reporter: Reporter,
     documents: Arc<Documents>,
     meter: Arc<Meter>,
     shares: Arc<Shares>,
@@ -76,15 +75,10 @@ impl Distributor {
 
         // A replaced line is reserved only once it is written.
         let growth_bytes_max = parts.body_bytes_max.min((parts.memory.limit() / 16) as usize);
-        let rules = TenantRules::new(growth_bytes_max, reporter.clone());
+        let rules = TenantRules::new(growth_bytes_max);
         let shares = Arc::new(Shares::new(parts.clock.clone()));
-        let quota = Quota::new(
-            parts.clock.clone(),
-            Arc::clone(&shares),
-            Arc::clone(&catch_up),
-            parts.healthy_distributors,
-            reporter.clone(),
-        );
+        let quota =
+            Quota::new(parts.clock.clone(), Arc::clone(&shares), Arc::clone(&catch_up), parts.healthy_distributors);
         let expiry = parts.retention_enabled.then(Expiry::default);
         let preparer = Preparer::new(rules, quota, expiry, Arc::clone(&metrics), reporter.clone());
 
@@ -93,16 +87,16 @@ impl Distributor {
         let name = format!("{}-{:016x}", parts.id, rand::random::<u64>());
         let replicator = Replicator::new(parts.ingesters, parts.remote_timeout, name, Arc::clone(&metrics));
         let meter = Arc::new(Meter::new(parts.memory.limit()));
-        let delivery = Delivery::new(parts.ingester_ring, catch_up, replicator, reporter.clone(), Arc::clone(&meter));
+        let delivery = Delivery::new(parts.ingester_ring, catch_up, replicator, Arc::clone(&meter));
 
         let pipeline =
-            Pipeline::new(parts.limits, parts.memory, parts.workers, parts.clock, preparer, delivery, reporter.clone());
+            Pipeline::new(parts.limits, parts.memory, parts.workers, parts.clock, preparer, delivery, reporter);
         let pipeline = Arc::new(pipeline);
         let inflight = metrics.inflight.clone();
-        let receiver = Arc::new(Receiver::new(parts.body_bytes_max, inflight, Arc::clone(&pipeline), reporter.clone()));
+        let receiver = Arc::new(Receiver::new(parts.body_bytes_max, inflight, Arc::clone(&pipeline)));
         let documents =
             Arc::new(Documents::new(Arc::clone(&receiver), parts.elasticsearch_labels, parts.ring_position));
-        Arc::new(Self { receiver, pipeline, reporter, documents, meter, shares })
+        Arc::new(Self { receiver, pipeline, documents, meter, shares })
     }
 
     /// Accepts the lines that are not too old by the time of `witness`, if that is far behind the wall clock.
@@ -122,12 +116,12 @@ impl Distributor {
 
     /// The meter of refused and dropped lines.
     pub fn refusals(&self) -> Arc<Meter> {
-        Arc::clone(&self.reporter.refusals)
+        Arc::clone(&self.pipeline.reporter.refusals)
     }
 
     /// Returns the function that reports the pushes which the server does not pass on.
     pub fn on_denied_push(&self) -> OnDeniedPush {
-        let reporter = self.reporter.clone();
+        let reporter = self.pipeline.reporter.clone();
         Arc::new(move |denied, parts| reporter.denied(denied, parts))
     }
 
@@ -138,7 +132,7 @@ impl Distributor {
 
     /// The public HTTP routes.
     pub fn router(&self) -> axum::Router {
-        http::router(&self.receiver, &self.documents, &self.pipeline, &self.reporter)
+        http::router(&self.receiver, &self.documents, &self.pipeline)
     }
 
     /// The gRPC calls of external clients. [`Distributor::router`] includes them.
@@ -155,6 +149,6 @@ impl Distributor {
     /// Waits for the ingester requests in flight. Call it after the server has stopped accepting pushes.
     pub async fn shutdown(&self) {
         self.pipeline.drain().await;
-        self.reporter.finish();
+        self.pipeline.reporter.finish();
     }
 }

@@ -112,7 +112,8 @@ impl Listeners {
         self.abort.cancel();
         self.tasks.wait().await;
         for listener in &self.open {
-            listener.dropped(Dropped::Shutdown, listener.metrics.queued.get().unsigned_abs());
+            let cause = "messages could not be stored before the shutdown timeout";
+            listener.dropped(Dropped::Shutdown, listener.metrics.queued.get().unsigned_abs(), cause);
         }
     }
 }

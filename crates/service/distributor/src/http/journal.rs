@@ -25,14 +25,13 @@ use skald_http_formats::{
 };
 use skald_memory::{Owner, Part, Share};
 use skald_server::ApiError;
-use skald_usage::{Amount, Refusal};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::receive::{reserve, text};
 use crate::{
     delivery::AtStreamLimit,
     pipeline::{Pipeline, Progress, ingest, ingest_all},
-    push::{PushError, Reason, Sender},
+    push::{PushError, Reason, RejectionEvent, Sender},
     report::Reporter,
 };
 use mapping::Batch;
@@ -67,22 +66,18 @@ async fn receive(
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
-    let reporter = pipeline.reporter.clone();
     if !matches!(&*text(&headers, header::CONTENT_ENCODING), "" | "identity") {
-        reporter.record(&sender.tenant, (Refusal::new(Reason::UnreadableBody), Amount::of_push(0)));
-        return Err(ApiError::push(
-            StatusCode::UNSUPPORTED_MEDIA_TYPE,
-            "an upload must not be compressed: set ForceCompression=no",
-        ));
+        const CAUSE: &str = "an upload must not be compressed: set ForceCompression=no";
+        let error = PushBodyError::Invalid(CAUSE.to_owned()).into();
+        pipeline.reporter.rejected(&sender, RejectionEvent::of_push(&error, 0));
+        return Err(ApiError::push(StatusCode::UNSUPPORTED_MEDIA_TYPE, CAUSE));
     }
     let memory = pipeline.memory.share_for(Part::Requests, Owner::named(&sender.tenant));
     let (sender, parser) = (Arc::new(sender), JournalParser::default());
-    let mut upload =
-        Upload { pipeline, reporter, sender, memory, parser, entries: 0, aside: None, has_given_up: false };
+    let mut upload = Upload { pipeline, sender, memory, parser, entries: 0, aside: None, has_given_up: false };
     upload.run(body).await.inspect_err(|error| {
-        upload.reporter.failure(&upload.sender, 0, error);
         if !upload.has_given_up {
-            upload.reporter.record(&upload.sender.tenant, error.unread(0));
+            upload.pipeline.reporter.rejected(&upload.sender, RejectionEvent::of_push(error, 0));
         }
     })?;
     Ok(StatusCode::ACCEPTED)
@@ -90,13 +85,12 @@ async fn receive(
 
 struct Upload {
     pipeline: Arc<Pipeline>,
-    reporter: Reporter,
     sender: Arc<Sender>,
     memory: Share,
     parser: JournalParser,
     entries: usize,
     aside: Option<Aside>,
-    /// Whether a batch has waited for too long. Its attempts are in the record of refusals, with their true reason.
+    /// Whether a batch has waited for too long. Its attempts have been reported, with their true reason.
     has_given_up: bool,
 }
 
@@ -154,9 +148,8 @@ impl Upload {
             // The sender is not the uploader.
             _ if self.entries == 0 => return Err(PushBodyError::Invalid(CAUSE.to_owned()).into()),
             count => {
-                self.reporter.discard(&self.sender, Reason::Unreadable.label(), count, 0, CAUSE);
-                self.reporter
-                    .record(&self.sender.tenant, (Refusal::new(Reason::Unreadable), Amount::of_lines(count, 0)));
+                let event = RejectionEvent::of_lines(Reason::Unreadable, count, 0, CAUSE.to_owned());
+                self.pipeline.reporter.rejected(&self.sender, event);
             }
         }
         Ok(())

@@ -21,7 +21,7 @@ use super::decode_limit::DecodeLimit;
 use crate::{
     delivery::Prepared,
     pipeline::{Pipeline, Preparer},
-    push::{Push, PushError, Sender},
+    push::{Push, PushError, RejectionEvent, Sender},
     report::Reporter,
 };
 
@@ -45,24 +45,22 @@ pub(crate) struct Receiver {
     decode_limit: DecodeLimit,
     inflight: Gauge,
     pipeline: Arc<Pipeline>,
-    reporter: Reporter,
 }
 
 impl FromRef<Arc<Receiver>> for Reporter {
     fn from_ref(receiver: &Arc<Receiver>) -> Self {
-        receiver.reporter.clone()
+        receiver.pipeline.reporter.clone()
     }
 }
 
 impl Receiver {
-    pub(crate) fn new(body_bytes_max: usize, inflight: Gauge, pipeline: Arc<Pipeline>, reporter: Reporter) -> Self {
+    pub(crate) fn new(body_bytes_max: usize, inflight: Gauge, pipeline: Arc<Pipeline>) -> Self {
         Self {
             body_bytes_max,
             permits: Semaphore::new(INFLIGHT_PUSHES_MAX),
             decode_limit: DecodeLimit::new(),
             inflight,
             pipeline,
-            reporter,
         }
     }
 
@@ -97,11 +95,9 @@ impl Receiver {
             decoding.await
         };
         let outcome = push.await;
-        if let Err(error) = &outcome {
-            self.reporter.failure(&sender, bytes, error);
-            if !is_in_pipeline {
-                self.reporter.record(&sender.tenant, error.unread(bytes));
-            }
+        // The pipeline reports its own failures.
+        if !is_in_pipeline && let Err(error) = &outcome {
+            self.pipeline.reporter.rejected(&sender, RejectionEvent::of_push(error, bytes));
         }
         outcome
     }

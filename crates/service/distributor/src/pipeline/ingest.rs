@@ -6,12 +6,11 @@ use bytes::Bytes;
 use skald_http_formats::push::{IngestError, Records};
 use skald_memory::{Owner, Part};
 use skald_runtime::Backoff;
-use skald_usage::{Amount, Refusal};
 
 use super::{Pipeline, prepare::Preparer};
 use crate::{
     delivery::{AtStreamLimit, Prepared},
-    push::{Push, PushError, Reason, Rejections, Retry, Sender},
+    push::{Push, PushError, Reason, RejectionEvent, Rejections, Retry, Sender},
 };
 
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
@@ -48,9 +47,9 @@ pub(crate) async fn ingest_all(
                 let middle = part.start.midpoint(part.end);
                 parts.extend([middle..part.end, part.start..middle]);
             }
-            Err(IngestError::TooLarge(_)) => {
-                let amount = Amount::of_lines(1, records_of(part).bytes() as u64);
-                pipeline.reporter.record(&sender.tenant, (Refusal::new(Reason::PushTooLarge), amount));
+            Err(IngestError::TooLarge(text)) => {
+                let bytes = records_of(part).bytes() as u64;
+                pipeline.reporter.rejected(sender, RejectionEvent::of_lines(Reason::PushTooLarge, 1, bytes, text));
                 report(Progress::TooLarge);
             }
             Err(IngestError::Retryable(error)) => {

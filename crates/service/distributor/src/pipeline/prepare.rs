@@ -12,7 +12,10 @@ use super::{expiry::Expiry, tenant_rules::TenantRules};
 use crate::{
     admission::{self, Context, Numbering, RuleLevels, StreamRates, Truncation, footprint},
     delivery::Prepared,
-    push::{Push, PushError, Reason, Rejections},
+    push::{
+        Push, PushError, Reason, RejectionEvent, Rejections,
+        excerpt::{shorten, without_quoted},
+    },
     quota::Quota,
     report::{Metrics, Reporter},
     rules::label_set,
@@ -68,7 +71,7 @@ impl Preparer {
         if Increment::of(push) == Increment::AmongPushed {
             output.increment_timestamps(&body.streams);
         }
-        push.tally.add(std::mem::take(&mut output.drops));
+        push.tally.add(RejectionEvent { rows: std::mem::take(&mut output.drops), total: None });
         let (prepared, mut rejections) = self.admit(push, &output.streams, &output.levels, body)?;
         // Counted only now, because a push above a rate limit comes again.
         for (rule, effect) in rules.iter().zip(&output.effects) {
@@ -103,13 +106,11 @@ impl Preparer {
         };
         let mut admitted = admission::admit(streams, reject_unreadable(push, &body.unread), context);
         let charged = self.quota.charge(push, &admitted);
-        if !admitted.rejections.is_empty() {
-            tally_rejections(push, streams, &body.unread, &admitted.rejections, charged.is_ok());
-        }
-        let ticket = charged.inspect_err(|error| push.tally.fail_streams(error.reason(), &admitted.streams))?;
+        tally_rejections(push, streams, &admitted.rejections, charged.is_ok());
+        let ticket = charged
+            .inspect_err(|error| push.tally.fail_streams(error.reason(), error.log_text(), &admitted.streams))?;
         self.metrics.admitted(&push.sender.tenant, &admitted);
         self.reporter.undated(&push.sender, body.undated, push.now);
-        self.reporter.discard_entries(&push.sender, &admitted.rejections);
         let rejections = std::mem::take(&mut admitted.rejections);
         if admitted.is_empty() {
             return Ok((Prepared::default(), rejections));
@@ -145,28 +146,32 @@ fn reject_unreadable(push: &Push, unread: &UnreadableEntries) -> Rejections {
     rejections
 }
 
-/// Adds the rejected entries of `streams` to the tally. The response asks to retry some only if the push `is_charged`.
-fn tally_rejections(
-    push: &Push,
-    streams: &[PushStream<'_>],
-    unread: &UnreadableEntries,
-    rejections: &Rejections,
-    is_charged: bool,
-) {
-    push.tally.add([(Refusal::new(Reason::Unreadable), Amount::of_lines(unread.entries, unread.bytes))]);
-    let mut amounts = BTreeMap::<(usize, Reason), Amount>::new();
-    for (stream, entries, reason) in rejections.ranges() {
-        let entries = &streams[stream].entries[entries];
-        let bytes = entries.iter().map(|entry| entry.line.len() as u64).sum();
-        *amounts.entry((stream, reason)).or_default() += Amount::of_lines(entries.len() as u64, bytes);
+/// Adds an event for each reason why entries of `streams` are rejected.
+///
+/// Unless the push `is_charged`, its quota has rejected it as a whole. The metrics and the log then name only that cause.
+fn tally_rejections(push: &Push, streams: &[PushStream<'_>], rejections: &Rejections, is_charged: bool) {
+    for mut total in rejections.counts().iter().cloned() {
+        let reason = total.reason;
+        let mut amounts = BTreeMap::<usize, Amount>::new();
+        for (stream, entries, _) in rejections.ranges().filter(|range| range.2 == reason) {
+            let entries = &streams[stream].entries[entries];
+            let bytes = entries.iter().map(|entry| entry.line.len() as u64).sum();
+            *amounts.entry(stream).or_default() += Amount::of_lines(entries.len() as u64, bytes);
+        }
+        let mut rows = Vec::from_iter(amounts.into_iter().map(|(stream, amount)| {
+            let refusal = match reason {
+                Reason::MissingLabels => Refusal::new(reason),
+                _ => Refusal::of_stream(reason, &label_set(&streams[stream].labels, &push.limits)),
+            };
+            (refusal.retryable(is_charged && reason == Reason::PerStreamRateLimit), amount)
+        }));
+        if reason == Reason::Unreadable {
+            rows.push((Refusal::new(reason), Amount::of_lines(total.entries, total.bytes)));
+            // Parser errors quote their input, which may be a log line.
+            total.example = format!("cannot parse {}", shorten(without_quoted(&total.example)));
+        }
+        push.tally.add(RejectionEvent { rows, total: is_charged.then_some(total) });
     }
-    push.tally.add(amounts.into_iter().map(|((stream, reason), amount)| {
-        let refusal = match reason {
-            Reason::MissingLabels => Refusal::new(reason),
-            _ => Refusal::of_stream(reason, &label_set(&streams[stream].labels, &push.limits)),
-        };
-        (refusal.retryable(is_charged && reason == Reason::PerStreamRateLimit), amount)
-    }));
 }
 
 /// The neighbours by which `increment_duplicate_timestamp` shifts a line. They must be the same in a retry.

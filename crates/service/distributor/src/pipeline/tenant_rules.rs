@@ -4,11 +4,9 @@ use std::sync::Arc;
 
 use skald_http_formats::push::{PushBody, PushStream};
 use skald_ingestion::{GrowthError, Rule, Rules, Throttle};
-use skald_usage::{Amount, Refusal};
 
 use crate::{
-    push::{Push, PushError, Reason},
-    report::Reporter,
+    push::{Push, PushError, Reason, RejectionEvent},
     rules::{self, RuleOutput},
     tenants::{PerLimits, PerTenant},
 };
@@ -19,12 +17,11 @@ pub(crate) struct TenantRules {
     throttles: PerTenant<Throttle>,
     /// Limit on the bytes that replacements add to one push.
     growth_bytes_max: usize,
-    reporter: Reporter,
 }
 
 impl TenantRules {
-    pub(crate) fn new(growth_bytes_max: usize, reporter: Reporter) -> Self {
-        Self { compiled: PerLimits::default(), throttles: PerTenant::default(), growth_bytes_max, reporter }
+    pub(crate) fn new(growth_bytes_max: usize) -> Self {
+        Self { compiled: PerLimits::default(), throttles: PerTenant::default(), growth_bytes_max }
     }
 
     /// Returns the rules of the push's tenant, or `None` if it has none.
@@ -59,9 +56,8 @@ impl TenantRules {
         let entries = streams.iter().flat_map(|stream| &stream.entries);
         let lines = entries.clone().count() as u64;
         let bytes = entries.map(|entry| entry.line.len() as u64).sum();
-        self.reporter.discard(&push.sender, Reason::PushTooLarge.label(), lines, bytes, &text);
         // The rules have not finished, so the labels may still have secrets.
-        push.tally.fail([(Refusal::new(Reason::PushTooLarge), Amount::of_lines(lines, bytes))]);
+        push.tally.fail(RejectionEvent::of_lines(Reason::PushTooLarge, lines, bytes, text.clone()));
         PushError::TooLarge(text)
     }
 }

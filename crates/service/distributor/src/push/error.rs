@@ -2,7 +2,9 @@
 
 use skald_http_formats::push::PushBodyError;
 use skald_memory::Shortage;
-use skald_usage::{Amount, Reason, Refusal};
+use skald_usage::Reason;
+
+use super::excerpt::{shorten, without_quoted};
 
 /// Loki's status for blocked tenants. It is a non-standard 2xx code, after which most agents drop the lines.
 pub(crate) const BLOCKED: u16 = 260;
@@ -61,9 +63,19 @@ impl PushError {
         .min(BODY_BYTES_MAX)
     }
 
-    /// The row of the record for a push whose lines were not read.
-    pub(crate) fn unread(&self, bytes: u64) -> (Refusal, Amount) {
-        (Refusal::new(self.reason()).retryable(self.is_retryable()), Amount::of_push(self.body_bytes(bytes)))
+    /// The explanation for the log.
+    pub(crate) fn log_text(&self) -> String {
+        match self {
+            // The error quotes the unreadable input, which may be a log line.
+            Self::Body(cause) => shorten(without_quoted(&cause.to_string())),
+            Self::Rejected(RejectedLines { text, .. })
+            | Self::Blocked(RejectedLines { text, .. })
+            | Self::Aborted(text)
+            | Self::TooLarge(text)
+            | Self::Limited(text)
+            | Self::Busy(text)
+            | Self::Unavailable(text) => text.clone(),
+        }
     }
 }
 

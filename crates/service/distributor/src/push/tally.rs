@@ -1,6 +1,6 @@
 //! The lines of one push that are not stored, or are past their retention period.
 //!
-//! A sender that retries a push sends its dropped and invalid lines again, too. So they enter the record only once the
+//! A sender that retries a push sends its dropped and invalid lines again, too. So they are reported only once the
 //! outcome is known, and then count either as attempts or as lost.
 
 use std::ops::Range;
@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use skald_model::Labels;
 use skald_usage::{Amount, Reason, Refusal};
 
-use super::error::PushError;
+use super::{error::PushError, event::RejectionEvent, rejection::Count};
 
 /// The entries of a stream that admission has accepted.
 #[derive(Debug)]
@@ -54,8 +54,8 @@ pub(crate) struct Tally {
 
 #[derive(Default)]
 struct Counted {
-    rows: Vec<(Refusal, Amount)>,
-    /// Whether the rows have the lines of a failure of the push.
+    events: Vec<RejectionEvent>,
+    /// Whether the events have the lines of a failure of the push.
     has_failure: bool,
     expired: Vec<(Refusal, Amount)>,
 }
@@ -66,20 +66,33 @@ impl Tally {
     }
 
     /// Adds lines whose loss does not fail the push.
-    pub(crate) fn add(&self, rows: impl IntoIterator<Item = (Refusal, Amount)>) {
-        self.counted.lock().rows.extend(rows);
+    pub(crate) fn add(&self, event: RejectionEvent) {
+        if !event.rows.is_empty() {
+            self.counted.lock().events.push(event);
+        }
     }
 
     /// Adds the lines that the failure of the push concerns.
-    pub(crate) fn fail(&self, rows: impl IntoIterator<Item = (Refusal, Amount)>) {
-        self.add(rows);
-        self.counted.lock().has_failure = true;
+    pub(crate) fn fail(&self, event: RejectionEvent) {
+        let mut counted = self.counted.lock();
+        counted.events.push(event);
+        counted.has_failure = true;
     }
 
     /// Like [`Tally::fail`], for `streams` that admission has accepted.
-    pub(crate) fn fail_streams<'s>(&self, reason: Reason, streams: impl IntoIterator<Item = &'s AcceptedStream>) {
-        let streams = streams.into_iter();
-        self.fail(streams.map(|stream| (stream.refusal(reason), Amount::of_lines(stream.lines, stream.line_bytes))));
+    pub(crate) fn fail_streams<'s>(
+        &self,
+        reason: Reason,
+        text: String,
+        streams: impl IntoIterator<Item = &'s AcceptedStream>,
+    ) {
+        let (mut rows, mut total) = (Vec::new(), Count { reason, entries: 0, bytes: 0, example: text });
+        for stream in streams {
+            rows.push((stream.refusal(reason), Amount::of_lines(stream.lines, stream.line_bytes)));
+            total.entries += stream.lines;
+            total.bytes += stream.bytes;
+        }
+        self.fail(RejectionEvent { rows, total: Some(total) });
     }
 
     /// Adds the expired lines of `streams`, which are stored.
@@ -89,23 +102,24 @@ impl Tally {
         }
     }
 
-    /// Passes the rows to `record`, given the `error` of the push if it has failed.
-    pub(crate) fn finish(self, error: Option<&PushError>, mut record: impl FnMut(Refusal, Amount)) {
+    /// Returns the events to report, given the `error` of the push if it has failed.
+    pub(crate) fn finish(self, error: Option<&PushError>) -> Vec<RejectionEvent> {
         if self.retry == Retry::Parts && matches!(error, Some(PushError::TooLarge(_) | PushError::Body(_))) {
-            return;
+            return Vec::new();
         }
-        let Counted { mut rows, has_failure, expired } = self.counted.into_inner();
+        let Counted { mut events, has_failure, expired } = self.counted.into_inner();
         if !has_failure {
-            rows.extend(error.map(|error| error.unread(self.body_bytes)));
+            events.extend(error.map(|error| RejectionEvent::of_push(error, self.body_bytes)));
         }
-        let comes_again = error.is_some_and(PushError::is_retryable)
-            || (self.retry != Retry::Entries && rows.iter().any(|(refusal, _)| refusal.is_retryable()));
-        // Expired lines are no attempts. They count once, with the push that does not come again.
-        if !comes_again {
-            rows.extend(expired);
+        let has_retryable = events.iter().flat_map(|event| &event.rows).any(|(refusal, _)| refusal.is_retryable());
+        if error.is_some_and(PushError::is_retryable) || (self.retry != Retry::Entries && has_retryable) {
+            for (refusal, _) in events.iter_mut().flat_map(|event| &mut event.rows) {
+                *refusal = refusal.clone().retryable(true);
+            }
+        } else if !expired.is_empty() {
+            // Expired lines are no attempts. They count once, with the push that does not come again.
+            events.push(RejectionEvent { rows: expired, total: None });
         }
-        for (refusal, amount) in rows {
-            record(if comes_again { refusal.retryable(true) } else { refusal }, amount);
-        }
+        events
     }
 }

@@ -33,7 +33,7 @@ pub(crate) struct Summary {
 }
 
 /// Tenant and reason. A push that fails for its credentials or its tenant has none.
-type Key = (Option<TenantId>, Box<str>);
+type Key = (Option<TenantId>, &'static str);
 
 /// Time of the last line for a key, and the rejections since then.
 struct Entry {
@@ -47,8 +47,8 @@ pub(crate) struct RejectionLog(Arc<Mutex<HashMap<Key, Entry>>>);
 
 impl RejectionLog {
     /// Records a rejection. Must be called within the runtime.
-    pub(crate) fn note(&self, tenant: Option<TenantId>, reason: &str, summary: Summary) {
-        let key = (tenant, reason.into());
+    pub(crate) fn note(&self, tenant: Option<TenantId>, reason: &'static str, summary: Summary) {
+        let key = (tenant, reason);
         let (first, written) = self.add(&key, summary, Instant::now());
         if let Some(summary) = written {
             write(&key, &summary);
@@ -120,7 +120,7 @@ impl RejectionLog {
 
 fn write((tenant, reason): &Key, summary: &Summary) {
     let Summary { pushes, lines, bytes, client, user_agent, error } = summary;
-    let (tenant, reason) = (tenant.as_ref().map(tracing::field::display), &**reason);
+    let tenant = tenant.as_ref().map(tracing::field::display);
     tracing::warn!(tenant, reason, pushes, lines, bytes, client, user_agent, error, "pushes were refused");
 }
 
@@ -143,9 +143,9 @@ mod tests {
     async fn one_line_for_each_tenant_reason_and_ten_seconds() {
         let rejection_log = RejectionLog::default();
         let start = Instant::now();
-        let add = |tenant, reason: &str, error: &str, second| {
+        let add = |tenant, reason: &'static str, error: &str, second| {
             let (first, written) = rejection_log.add(
-                &(TenantId::new(tenant).ok(), reason.into()),
+                &(TenantId::new(tenant).ok(), reason),
                 summary(error),
                 start + Duration::from_secs(second),
             );

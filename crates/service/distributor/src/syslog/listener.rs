@@ -5,6 +5,7 @@ use std::{
     io,
     net::{IpAddr, SocketAddr},
     sync::Arc,
+    time::Duration,
 };
 
 use jiff::tz::TimeZone;
@@ -12,15 +13,21 @@ use skald_config::{SyslogListener, SyslogProtocol};
 use skald_model::{TenantId, Timestamp};
 use skald_server::NO_AUTH_TENANT;
 use skald_syslog::RawMessage;
-use skald_usage::{Amount, Reason, Refusal};
 
 use super::metrics::{Dropped, Families, Metrics};
-use crate::{delivery::AtStreamLimit, pipeline::Pipeline, push::Sender, report::Reporter, service::Distributor};
+use crate::{
+    delivery::AtStreamLimit,
+    pipeline::Pipeline,
+    push::{Reason, RejectionEvent, Sender},
+    service::Distributor,
+};
+
+/// Minimum interval between warnings for one tenant and reason.
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 /// One listener.
 pub(super) struct Listener {
     pub(super) pipeline: Arc<Pipeline>,
-    reporter: Reporter,
     /// The tenant, with the listener's name in place of a client address.
     pub(super) sender: Arc<Sender>,
     pub(super) metrics: Metrics,
@@ -77,7 +84,6 @@ impl Listener {
         let tenant = TenantId::new(tenant).map_err(io::Error::other)?;
         Ok(Self {
             pipeline: Arc::clone(&distributor.pipeline),
-            reporter: distributor.reporter.clone(),
             metrics: metrics.of(&name),
             sender: Arc::new(Sender { tenant, client: name, user_agent: "syslog".to_owned() }),
             labels: config.labels.clone(),
@@ -101,21 +107,21 @@ impl Listener {
         Received { raw, source: Arc::clone(source), at: Timestamp(self.pipeline.clock.now_ns()) }
     }
 
-    /// Counts and logs lost messages.
-    pub(super) fn dropped(&self, reason: Dropped, messages: u64) {
+    /// Counts and reports messages that were lost before they reached the pipeline. Their streams are unknown.
+    pub(super) fn dropped(&self, reason: Dropped, messages: u64, cause: &str) {
         if messages > 0 {
             self.metrics.dropped(reason).inc_by(messages);
-            self.warn(reason.label(), messages, reason.explanation());
-            // The pipeline records a message that is too large. The others were never parsed, so their streams are unknown.
-            if !matches!(reason, Dropped::TooLarge) {
-                self.reporter
-                    .record(&self.sender.tenant, (Refusal::new(Reason::SyslogDropped), Amount::of_lines(messages, 0)));
-            }
+            let event = RejectionEvent::of_lines(Reason::SyslogDropped, messages, 0, cause.to_owned());
+            self.pipeline.reporter.rejected(&self.sender, event);
         }
     }
 
-    /// Logs a problem, at most every ten seconds for each tenant and reason.
-    pub(super) fn warn(&self, reason: &str, messages: u64, error: &str) {
-        self.reporter.log_rejection(&self.sender, &format!("syslog_{reason}"), messages, 0, error);
+    /// Logs a problem with connections, at most once per [`WARNING_INTERVAL`] for each tenant and reason.
+    pub(super) fn warn(&self, reason: &'static str, problem: &str) {
+        let Sender { tenant, client: listener, .. } = &*self.sender;
+        let now = Timestamp(self.pipeline.clock.now_ns());
+        if self.pipeline.reporter.is_warning_due(tenant, reason, WARNING_INTERVAL, now) {
+            tracing::warn!(%tenant, listener, reason, "syslog: {problem}");
+        }
     }
 }

@@ -19,23 +19,12 @@ pub(super) enum Dropped {
 impl Dropped {
     const ALL: [Self; 4] = [Self::QueueFull, Self::SocketBuffer, Self::TooLarge, Self::Shutdown];
 
-    pub(super) fn label(self) -> &'static str {
+    fn label(self) -> &'static str {
         match self {
             Self::QueueFull => "queue_full",
             Self::SocketBuffer => "socket_buffer",
             Self::TooLarge => "too_large",
             Self::Shutdown => "shutdown",
-        }
-    }
-
-    pub(super) fn explanation(self) -> &'static str {
-        match self {
-            Self::QueueFull => "UDP messages arrive faster than they are stored: check the tenant's limits, or use TCP",
-            Self::SocketBuffer => "the kernel dropped UDP messages: raise the sysctl net.core.rmem_max, or use TCP",
-            Self::TooLarge => {
-                "a message is too large for common.memory_limit, or limits_config.ingestion_rules enlarge it too much"
-            }
-            Self::Shutdown => "messages could not be stored before the shutdown timeout",
         }
     }
 }

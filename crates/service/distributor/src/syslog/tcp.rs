@@ -95,7 +95,7 @@ impl Port {
                     tasks.spawn(Arc::clone(&self).serve(stream, peer, Some(permit)));
                 }
                 Err(error) => {
-                    self.listener.warn("accept", 0, &format!("cannot accept a connection: {error}"));
+                    self.listener.warn("accept", &format!("cannot accept a connection: {error}"));
                     sleep(ACCEPT_RETRY_DELAY).await;
                 }
             }
@@ -109,7 +109,7 @@ impl Port {
 
     async fn accept(&self, socket: &TcpListener) -> io::Result<(TcpStream, SocketAddr, ConnectionPermit)> {
         if self.permits.available_permits() == 0 {
-            self.listener.warn("connection_limit", 0, "max_connections is reached: further connections must wait");
+            self.listener.warn("connection_limit", "max_connections is reached: further connections must wait");
         }
         let permit = Arc::clone(&self.permits).acquire_owned().await.map_err(io::Error::other)?;
         let tls_bytes = if self.tls.is_some() { TLS_CONNECTION_BYTES } else { 0 };
@@ -122,7 +122,7 @@ impl Port {
     async fn reserve(&self, part: Part, bytes: usize) -> Share {
         let share = self.listener.pipeline.memory.share_for(part, Owner::named(&self.listener.sender.client));
         if let Err(shortage) = share.hold(bytes as u64) {
-            self.listener.warn("memory", 0, &shortage.to_string());
+            self.listener.warn("memory", &format!("a connection waits for memory: {shortage}"));
             // At shutdown, the remaining messages matter more than the limit.
             self.closed.run_until_cancelled(share.wait_for(bytes as u64)).await;
         }
@@ -152,7 +152,6 @@ impl Port {
                 Err(error) => {
                     self.listener.warn(
                         "proxy_protocol",
-                        0,
                         &format!("closing the connection of {peer}: cannot read its PROXY header: {error}"),
                     );
                     return None;
@@ -171,20 +170,16 @@ impl Port {
         let mut buffer = vec![0; READ_BYTES];
         let mut read = connection.read(&mut buffer).await;
         if buffer.starts_with(&TLS_START) {
-            listener.warn("unexpected_tls", 0, &format!("{peer} uses TLS, but the listener has no tls_config"));
+            listener.warn("unexpected_tls", &format!("{peer} uses TLS, but the listener has no tls_config"));
             return None;
         }
         // A page of any site can make its browser send lines here, as an HTTP request.
         if read.as_ref().is_ok_and(|&len| is_http(&buffer[..len])) {
-            listener.warn("unexpected_http", 0, &format!("{peer} sends an HTTP request, which is not syslog"));
+            listener.warn("unexpected_http", &format!("{peer} sends an HTTP request, which is not syslog"));
             return None;
         }
         if proxy::split(&buffer).is_ok() {
-            listener.warn(
-                "proxy_protocol",
-                0,
-                &format!("{peer} sends a PROXY header: set the listener's proxy_protocol"),
-            );
+            listener.warn("proxy_protocol", &format!("{peer} sends a PROXY header: set the listener's proxy_protocol"));
         }
         let mut reader = Reader::new(self, peer);
         while let Ok(len @ 1..) = read {
@@ -193,7 +188,7 @@ impl Port {
             read = reader.tick_during(connection.read(&mut buffer)).await?;
         }
         if connection.is_past_deadline() {
-            listener.warn("unread", 0, &format!("the connection of {peer} was closed before all messages were read"));
+            listener.warn("unread", &format!("the connection of {peer} was closed before all messages were read"));
         }
         reader.decoder.close(read.is_err());
         reader.queue_messages().await

@@ -56,7 +56,8 @@ pub(super) async fn run(socket: UdpSocket, listener: Arc<Listener>, queue: Queue
         let source = Source::new(sender.unwrap_or(peer));
         let messages = datagram_messages(datagram, listener.message_bytes_max);
         let queued = messages.map(|raw| queue.try_push(listener.receive(raw, &source)));
-        listener.dropped(Dropped::QueueFull, queued.filter(|is_queued| !is_queued).count() as u64);
+        let cause = "UDP messages arrive faster than they are stored: check the tenant's limits, or use TCP";
+        listener.dropped(Dropped::QueueFull, queued.filter(|is_queued| !is_queued).count() as u64, cause);
     };
     // A panic loses one datagram. No sender can end the listener.
     let enqueue = |datagram: &[u8], peer| _ = catch_unwind(AssertUnwindSafe(|| split(datagram, peer)));
@@ -90,7 +91,8 @@ async fn count_kernel_drops(socket: &UdpSocket, listener: &Listener) {
     loop {
         sleep(DROPS_INTERVAL).await;
         if let Ok(Some(drops)) = blocking(move || kernel_drops(descriptor)).await {
-            listener.dropped(Dropped::SocketBuffer, drops.wrapping_sub(counted).into());
+            let cause = "the kernel dropped UDP messages: raise the sysctl net.core.rmem_max, or use TCP";
+            listener.dropped(Dropped::SocketBuffer, drops.wrapping_sub(counted).into(), cause);
             counted = drops;
         }
     }

@@ -26,16 +26,16 @@ pub(super) async fn run(listener: Arc<Listener>, batches: &mut Batches) {
 
 async fn store(batch: Batch) {
     let listener = &batch.listener;
+    // The pipeline has reported the causes.
     let report = |progress: Progress<'_>| match progress {
-        Progress::Retry(error) => {
+        Progress::Retry(_) => {
             listener.metrics.retries.inc();
-            listener.warn("retry", 0, error);
         }
         Progress::Done(messages) => {
             listener.metrics.queued.dec_by(messages as i64);
         }
         Progress::TooLarge => {
-            listener.dropped(Dropped::TooLarge, 1);
+            listener.metrics.dropped(Dropped::TooLarge).inc();
             listener.metrics.queued.dec();
         }
     };

@@ -1,9 +1,10 @@
 //! The record of refusals.
 
+use prometheus_client::{encoding::text::encode, registry::Registry};
 use skald_model::{Labels, TenantId};
 use skald_usage::{RefusalReport, Selection};
 
-use super::{Behaviour, NOW, World, body, limits, push, push_to, stream_body};
+use super::{Behaviour, NOW, World, body, limits, push, push_to, stored_rows, stream_body};
 use crate::Distributor;
 
 /// Returns the sorted rows of the tenant, with those of expired lines.
@@ -139,4 +140,63 @@ async fn a_push_that_is_not_read_counts_once() {
     assert_eq!(push(&distributor, "x".repeat(2000)).await.0, 413);
     let expect = ["{} request_body_too_large: lost 1 push, 1001 B", "{} unreadable_body: lost 1 push, 11 B"];
     assert_eq!(recorded(&distributor), expect);
+}
+
+/// Returns each reason in `loki_discarded_samples_total`, with its lines.
+fn discarded(registry: &Registry) -> Vec<(String, u64)> {
+    let mut text = String::new();
+    encode(&mut text, registry).unwrap();
+    let series = text.lines().filter_map(|line| line.strip_prefix("loki_discarded_samples_total{reason=\""));
+    let series = series.filter_map(|rest| rest.split_once(r#"",tenant="t"} "#));
+    series.map(|(reason, lines)| (reason.to_owned(), lines.parse().unwrap())).collect()
+}
+
+#[tokio::test]
+async fn the_metric_counts_the_lines_of_the_record_in_every_protocol() {
+    let line = "x".repeat(100);
+    let documents = format!("{{\"message\":\"{line}\"}}\n").repeat(2);
+    let bodies = [
+        ("/loki/api/v1/push", stream_body("app=a", NOW, &[&line, &line])),
+        ("/elasticsearch/logs/_bulk", documents.lines().flat_map(|it| ["{\"create\":{}}\n", it, "\n"]).collect()),
+        ("/insert/jsonline", documents),
+    ];
+    for (ingesters, settings, reason) in [
+        (Behaviour::Store, "max_line_size: 5, max_line_size_truncate: false", "line_too_long"),
+        (Behaviour::Store, "block_ingestion_until: '2100-01-01T00:00:00Z'", "blocked_ingestion"),
+        (Behaviour::Store, "ingestion_rules: [{name: r, action: replace, regex: x}]", "request_body_too_large"),
+        (Behaviour::Reject, "", "stream_limit"),
+    ] {
+        for (path, body) in &bodies {
+            let mut registry = Registry::default();
+            let (distributor, _) =
+                World { limits: limits(settings), ingesters, ..World::default() }.distributor_in(&mut registry);
+            push_to(&distributor, path, body.clone()).await;
+            assert_eq!(discarded(&registry), [(reason.to_owned(), 2)], "{path}");
+            let rows = recorded(&distributor);
+            assert!(rows.len() == 1 && rows[0].contains(reason) && rows[0].contains(" 2 lines"), "{path} {rows:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_batch_that_is_stored_in_parts_discards_only_the_entry_that_is_too_large_alone() {
+    let entry = |(number, len): (i64, usize)| {
+        format!("__REALTIME_TIMESTAMP={}\nMESSAGE={}\n\n", NOW / 1000 + number, "x".repeat(len))
+    };
+    // The rule enlarges each `x` by nine bytes, and may add 1000 bytes to a push.
+    for (lengths, lost) in [([100, 100, 100, 100], 0), ([100, 200, 100, 100], 1), ([200, 100, 100, 200], 2)] {
+        let (mut registry, limits) =
+            (Registry::default(), limits("ingestion_rules: [{name: r, action: replace, regex: x}]"));
+        let (distributor, stored) = World { limits, ..World::default() }.distributor_in(&mut registry);
+        let body = (0..).zip(lengths).map(entry).collect();
+        assert_eq!(push_to(&distributor, "/insert/journald/upload", body).await.0, 202);
+        assert_eq!(stored_rows(&distributor, &stored).await.len() as u64, 4 - lost);
+        let expect = Vec::from_iter((lost > 0).then(|| ("request_body_too_large".to_owned(), lost)));
+        assert_eq!(discarded(&registry), expect, "{lengths:?}");
+        let rows = recorded(&distributor);
+        assert!(
+            rows.len() == expect.len() && rows.iter().all(|row| row.contains(&format!("lost {lost} line"))),
+            "{rows:?}"
+        );
+    }
 }

@@ -16,7 +16,6 @@ pub(crate) struct RejectedStreams {
     /// The hashes of their labels.
     pub(crate) hashes: HashSet<u64>,
     pub(crate) lines: u64,
-    pub(crate) bytes: u64,
     /// Whether one of them also had a failed request, without which it might have reached its quorum.
     pub(crate) has_failure: bool,
 }
@@ -51,12 +50,11 @@ struct Push {
     rejected: Option<RejectedStreams>,
 }
 
-/// Quorum state and size of one stream, and the error to report if it fails.
+/// Quorum state and lines of one stream, and the error to report if it fails.
 struct Stream {
     push: usize,
     tracker: QuorumTracker,
     lines: u64,
-    bytes: u64,
     hash: u64,
     has_failure: bool,
     rejection: Option<pb::RejectedStream>,
@@ -71,7 +69,6 @@ impl Quorums {
                 push: self.pushes.len(),
                 tracker,
                 lines: batch.len() as u64,
-                bytes: batch.raw_bytes() as u64,
                 hash: batch.labels().hash64(),
                 has_failure: false,
                 rejection: None,
@@ -136,8 +133,8 @@ impl Push {
 
 impl Stream {
     fn rejected(&self, first: pb::RejectedStream) -> RejectedStreams {
-        let Self { lines, bytes, has_failure, hash, .. } = *self;
-        RejectedStreams { first, hashes: HashSet::from([hash]), lines, bytes, has_failure }
+        let Self { lines, has_failure, hash, .. } = *self;
+        RejectedStreams { first, hashes: HashSet::from([hash]), lines, has_failure }
     }
 }
 
@@ -148,6 +145,5 @@ impl RejectedStreams {
         all.hashes.extend(more.hashes);
         all.has_failure |= more.has_failure;
         all.lines += more.lines;
-        all.bytes += more.bytes;
     }
 }
