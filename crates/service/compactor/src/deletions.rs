@@ -36,7 +36,10 @@ impl Deletions {
 
     /// Records the failure of `request`, if its `deletion` has failed.
     pub(crate) fn review(&self, request: &DeleteRequest, deletion: &Deletion) {
-        let Some(problem) = deletion.problem().filter(|_| deletion.has_failed()) else { return };
+        if !deletion.has_failed() {
+            return;
+        }
+        let Some(problem) = deletion.problem() else { return };
         tracing::error!(
             tenant = %request.tenant, request_id = request.api_id(), problem,
             "a delete request has failed and stays pending; its lines are not removed from the object store"

@@ -105,7 +105,9 @@ impl<'a> Change<'a> {
                 let (cause, lag) = if is_undone { (Cause::Changed, EXPIRY_LAG) } else { (*cause, Duration::ZERO) };
                 all.push((change(cause), Some((periods.clone(), until.earlier_by(RETENTION_DELAY + lag)))));
             }
-            if let Some(cutoff) = pending_cutoff.filter(|_| self.current.lowers_size(rules)) {
+            if let Some(cutoff) = pending_cutoff
+                && self.current.lowers_size(rules)
+            {
                 let is_new = is_undone && hides_most(content, tenant, cutoff);
                 all.push((change(if is_new { Cause::Changed } else { *cause }), None));
             }

@@ -115,7 +115,7 @@ impl Recorder {
         let stored = self.catalog.retention_record().await?;
         let (at, limits, in_force) = (self.clock.now(), self.rule_sets.limits(), self.rule_sets.record());
         // The record in memory is ahead if the bucket is too full to take it.
-        let news = stored.clone().filter(|_| last.as_ref().is_none_or(|last| last.stored != stored));
+        let news = if last.as_ref().is_some_and(|last| last.stored == stored) { None } else { stored.clone() };
         let settings = self.is_enabled.then(|| (limits.clone(), self.disk_percent));
         let decode = move || {
             let configured = settings.map(|(limits, percent)| Configured::new(&limits, percent)).unwrap_or_default();

@@ -64,7 +64,7 @@ impl Occupancy {
 
     /// The room to which sections are cut. `None` also without a limit.
     fn room_under_limit(self, policy: DiskPolicy) -> Option<u64> {
-        self.room(policy).filter(|_| policy.limit > 0)
+        if policy.limit > 0 { self.room(policy) } else { None }
     }
 }
 

@@ -305,7 +305,9 @@ impl State {
 
     /// Adds the record that was `found` at the monotonic time `at`, and returns the one to store.
     fn merge(&mut self, found: Option<TimeRecord>, at: Duration) -> TimeRecord {
-        if let Some(record) = found.as_ref().filter(|_| found != self.stored.0) {
+        if let Some(record) = &found
+            && found != self.stored.0
+        {
             // Another compactor has written it since the last exchange.
             let since = self.advanced_to.0.saturating_sub(self.stored.1);
             let mut other = time_of(record);

@@ -173,10 +173,15 @@ impl Context {
         self.check_room(&groups, &rules).await?;
         // Parts wait behind the helpers' own merges, which a fold or a repair must not.
         let may_wait = change.consumed.is_empty() && change.losses.is_empty();
-        let helpers: Vec<_> =
-            self.division.peers.iter().filter(|_| may_wait).map(|peer| (self.compactors)(peer)).collect();
+        let helpers = if may_wait {
+            self.division.peers.iter().map(|peer| (self.compactors)(peer)).collect()
+        } else {
+            Vec::new()
+        };
         let output = self.rewriter.rewrite(groups, &rules, created, &helpers).await?;
-        if let Some(request) = rules.renewal().filter(|_| !change.consumed.is_empty()) {
+        if !change.consumed.is_empty()
+            && let Some(request) = rules.renewal()
+        {
             // The output may have deleted rows. Each request needs a commit of its own, so the job starts over.
             self.state.commit(&base, Change { deletes: vec![DeleteChange::Add(request)], ..Change::default() }).await?;
             return Ok((

@@ -253,9 +253,11 @@ impl DeleteJob {
         }
         let change = Change { deletes, ..Change::default() };
         let committed = context.state.commit_if(base, &change, &|newest| are_still_done(&done, base, newest)).await?;
-        for request in done.iter().filter(|_| committed) {
-            let DeleteRequest { number, tenant, sections, rows, .. } = request;
-            tracing::info!(number, %tenant, request_id = request.api_id(), sections, rows, "delete request is done");
+        if committed {
+            for request in &done {
+                let DeleteRequest { number, tenant, sections, rows, .. } = request;
+                tracing::info!(number, %tenant, request_id = request.api_id(), sections, rows, "delete request is done");
+            }
         }
         let summary = FoldSummary {
             generation: context.state.generation(),

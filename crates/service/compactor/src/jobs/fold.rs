@@ -61,7 +61,10 @@ impl CopyWatch {
             return new;
         }
         for (writer, seq, object) in view.unfolded() {
-            if let Some(object) = object.filter(|_| seq > self.probed.get(writer) && division.owns_log(writer)) {
+            if let Some(object) = object
+                && seq > self.probed.get(writer)
+                && division.owns_log(writer)
+            {
                 let sections = object.directory.sections.iter();
                 new.extend(sections.map(|section| Input::from(Entry::flushed(&object.object, section))));
                 self.probed.raise(writer, seq);

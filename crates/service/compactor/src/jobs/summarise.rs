@@ -153,7 +153,7 @@ impl SummariseJob {
         };
         // A window that cannot be read must not hold up the older ones. It is tried again when its sections change.
         let is_final = !outcome.as_ref().is_err_and(|error| error.is_transient() || error.is_full());
-        self.known.insert(window.object.clone(), digest.filter(|_| is_final));
+        self.known.insert(window.object.clone(), if is_final { digest } else { None });
         context.metrics.summaries.inc_by(u64::from(outcome?));
         Ok(())
     }

@@ -182,7 +182,7 @@ impl WindowFiltersJob {
             // A day that cannot be read must not hold up the older ones. It is tried again when its sections change.
             Err(error) => !error.is_transient() && !error.is_full(),
         };
-        self.known.insert(day.folder.clone(), digest.filter(|_| is_final));
+        self.known.insert(day.folder.clone(), if is_final { digest } else { None });
         Ok(outcome? != Progress::OutOfTime)
     }
 

@@ -122,9 +122,10 @@ pub(super) fn split(streams: &[StreamSize], count: u64, slice_bytes: u64) -> Vec
         let piece_bytes = stream.raw_bytes / pieces.len() as u64;
         for piece in pieces {
             let slices = &mut parts[((cost_before + piece_cost / 2) / part_cost) as usize];
-            match slices.last_mut().filter(|_| last_slice_bytes + piece_bytes <= slice_bytes) {
-                Some(slice) if slice.last == piece.first => slice.to = piece.to,
-                Some(slice) if has_all_times(slice) && has_all_times(&piece) => slice.last = piece.last,
+            let fits = last_slice_bytes + piece_bytes <= slice_bytes;
+            match slices.last_mut() {
+                Some(slice) if fits && slice.last == piece.first => slice.to = piece.to,
+                Some(slice) if fits && has_all_times(slice) && has_all_times(&piece) => slice.last = piece.last,
                 _ => {
                     slices.push(piece);
                     last_slice_bytes = 0;

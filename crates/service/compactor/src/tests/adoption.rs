@@ -127,7 +127,9 @@ async fn a_large_fold_takes_requests_for_its_objects_and_not_for_their_sections(
         let counted = counts.clone();
         store.set_hook(move |operation, key| {
             let place = ["log/", "seg/"].iter().position(|prefix| key.starts_with(prefix));
-            if let Some(place) = place.filter(|_| operation == Operation::GetRange) {
+            if let Some(place) = place
+                && operation == Operation::GetRange
+            {
                 counted[place].fetch_add(1, Relaxed);
             }
             Box::pin(async {})

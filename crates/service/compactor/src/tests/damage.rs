@@ -317,7 +317,9 @@ async fn outputs_with_intact_footers_are_made_again_also_after_the_recovery_of_t
         cluster.round().await;
         for (prefix, harm) in [("seg/", Some(FIRST_PAGE)), ("cat/0/r/", cuts_roots.then_some(Harm::Cut))] {
             for meta in cluster.catalog.list_all(prefix).await.unwrap() {
-                if let Some(harm) = harm.filter(|_| !synced.contains(&meta.key)) {
+                if let Some(harm) = harm
+                    && !synced.contains(&meta.key)
+                {
                     cluster.harm(&meta.key, harm).await;
                 }
             }

@@ -137,7 +137,8 @@ impl Documents {
             Ok((prepared, rejections)) => {
                 // Without results for items, the client repeats the stored documents with the limited ones.
                 let comes_again = matches!(upload.format, Format::Lines) && rejections.has(Reason::PerStreamRateLimit);
-                Ok((prepared, (respond(&bulk, &Refused::Entries(rejections)), reservation.filter(|_| !comes_again))))
+                let reservation = if comes_again { None } else { reservation };
+                Ok((prepared, (respond(&bulk, &Refused::Entries(rejections)), reservation)))
             }
             // Agents drop an item after its 400, but may retry a failed request forever.
             Err(PushError::Blocked(lines)) => {

@@ -111,7 +111,7 @@ impl Trial {
         let labels = rules::label_set(&stream.labels, &self.limits);
         let rule_level = output.levels.first().and_then(|levels| levels[0]);
         let sets_levels = self.rules.iter().any(|rule| matches!(rule.action, Action::SetLevel(_)));
-        let detector = LevelDetector::of_tenant(&self.limits, origin).filter(|_| sets_levels);
+        let detector = if sets_levels { LevelDetector::of_tenant(&self.limits, origin) } else { None };
         let entries = EntryRules::new(&self.limits, detector.as_ref(), &labels, AcceptedTimes::ANY);
         let detected = entries.admit(stream, entry, &mut Vec::new()).ok().and_then(|checked| checked.level);
         let mut metadata = Vec::new();

@@ -67,7 +67,7 @@ fn fields<'a>(message: &Message<'a>, received: &'a Received) -> Fields<'a> {
 /// The values that `message` adds to the listener's labels.
 pub(super) fn label_fields<'a>(listener: &Listener, message: &Message<'a>, received: &'a Received) -> Fields<'a> {
     let fields = fields(message, received);
-    std::array::from_fn(|at| fields[at].filter(|_| !listener.labels.contains_key(FIELDS[at])))
+    std::array::from_fn(|at| if listener.labels.contains_key(FIELDS[at]) { None } else { fields[at] })
 }
 
 /// Creates the stream with `fields`, or the overflow stream.

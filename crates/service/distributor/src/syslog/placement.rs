@@ -50,7 +50,8 @@ impl Placement {
         // A demoted host name creates no streams. A demoted `app_name` does, because it is also the `service_name`.
         let [hostname, app_name, facility] = label_fields(listener, &message, &received);
         let demoted = &limits.demote_labels;
-        let hostname = hostname.filter(|_| demoted.max_values == 0 && !demoted.names.iter().any(|n| n == "hostname"));
+        let may_be_demoted = demoted.max_values > 0 || demoted.names.iter().any(|name| name == "hostname");
+        let hostname = if may_be_demoted { None } else { hostname };
         let is_overflow = !self.streams.admit([hostname, app_name, facility], limits, received.at);
         listener.metrics.overflow.inc_by(is_overflow.into());
         Placed { received, timestamp, is_overflow }
@@ -86,7 +87,10 @@ fn sent_at(
     message: &Message<'_>,
     now: Timestamp,
 ) -> Option<Timestamp> {
-    let time = message.time.filter(|_| listener.use_incoming_timestamp)?;
+    if !listener.use_incoming_timestamp {
+        return None;
+    }
+    let time = message.time?;
     let rejected_after = limits.reject_old_samples.then_some(limits.reject_old_samples_max_age.0);
     let ages = rejected_after.into_iter().chain(removed_after).filter(|age| !age.is_zero());
     let (earliest, latest) = listener.pipeline.possible_times(now).into_inner();

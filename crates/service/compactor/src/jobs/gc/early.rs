@@ -38,7 +38,9 @@ impl GcJob {
             garbage.pages.clear();
         }
         let superseded = garbage.segments.len();
-        if let Some(age) = orphan_age.filter(|_| roots.knows_all_references()) {
+        if let Some(age) = orphan_age
+            && roots.knows_all_references()
+        {
             let before_ms = now.reading.earlier_by(age).as_millis();
             let old = listed.into_iter().filter(|meta| age.is_zero() || meta.modified_ms <= before_ms);
             garbage.add_orphans(roots.kept(), old.map(|meta| meta.key), catalog.shard());

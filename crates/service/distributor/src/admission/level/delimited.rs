@@ -40,7 +40,8 @@ fn split_word(text: &[u8]) -> (&[u8], &[u8]) {
 }
 
 fn of_word(word: &[u8]) -> Option<&'static str> {
-    named(word).filter(|_| !OTHER_WORDS.iter().any(|other| word.eq_ignore_ascii_case(other.as_bytes())))
+    let level = named(word)?;
+    if OTHER_WORDS.iter().any(|other| word.eq_ignore_ascii_case(other.as_bytes())) { None } else { Some(level) }
 }
 
 /// Rules out source code and prose, such as `case Level.ERROR:`, which have several words and no time.

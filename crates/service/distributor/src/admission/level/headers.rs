@@ -222,7 +222,8 @@ fn redis(line: &[u8]) -> Option<&'static str> {
 fn jupyter(line: &[u8]) -> Option<&'static str> {
     let [b'[', letter, b' ', time @ ..] = line else { return None };
     let shapes: [&[u8]; 3] = [b"####-##-## ##:", b"###### ##:", b"##:##:##"];
-    of_bracketed(*letter).filter(|_| shapes.iter().any(|shape| after_shape(time, shape).is_some()))
+    let level = of_bracketed(*letter)?;
+    shapes.iter().any(|shape| after_shape(time, shape).is_some()).then_some(level)
 }
 
 /// `E/Tag( 812): text`
@@ -236,7 +237,10 @@ fn brief_logcat(line: &[u8]) -> Option<&'static str> {
 fn letter_after_time(line: &[u8]) -> Option<&'static str> {
     let rest = skip(line, |byte| byte <= b':' || matches!(byte, b'T' | b'Z' | b'[' | b']'));
     let [letter, after @ ..] = rest else { return None };
-    let level = of_letter(*letter).filter(|_| matches!(after, [b']' | b'!' | b'/' | b' ', ..]))?;
+    let level = of_letter(*letter)?;
+    if !matches!(after, [b']' | b'!' | b'/' | b' ', ..]) {
+        return None;
+    }
     let (opening, before) = line[..line.len() - rest.len()].split_last()?;
     let after_seconds = (0..before.len()).find_map(|at| after_shape(&before[at..], b"##:##:##"))?;
     let has_fraction = after_seconds.starts_with(b".");

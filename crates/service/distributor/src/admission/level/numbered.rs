@@ -108,8 +108,13 @@ impl Numbered {
         let is_pino = self.pino_fields.count_ones().cast_signed() + self.pino_bonus >= signs_min;
         let is_windows = self.windows_fields.count_ones() >= WINDOWS_FIELDS_MIN;
         // An agent that sends an event as GELF converts its level.
-        let known = of_syslog(number).filter(|_| is_syslog).or(of_windows(number).filter(|_| is_windows));
-        known.or(of_pino(number).filter(|_| is_pino))
+        if is_syslog && let Some(level) = of_syslog(number) {
+            return Some(level);
+        }
+        if is_windows && let Some(level) = of_windows(number) {
+            return Some(level);
+        }
+        if is_pino { of_pino(number) } else { None }
     }
 }
 

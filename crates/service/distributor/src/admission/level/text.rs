@@ -49,12 +49,15 @@ impl LevelDetector<'_> {
         if place == Some(Place::UnknownWord) {
             return None;
         }
-        let found = if has_key && let Some(pair) = self.of_level_pair(line, word.filter(|_| leading.is_none())) {
+        let inner_word = if leading.is_none() { word } else { None };
+        let found = if has_key && let Some(pair) = self.of_level_pair(line, inner_word) {
             Some(pair)
-        } else if has_key || word.is_some() && leading.is_none() || first_object(line).is_some() {
+        } else if has_key || inner_word.is_some() || first_object(line).is_some() {
             self.of_text_with_fields(&without_colors(line), nesting)
+        } else if place == Some(Place::Missing) {
+            leading.map(Word::guess)
         } else {
-            leading.filter(|_| place == Some(Place::Missing)).map(Word::guess)
+            None
         };
         best_of(found, Source::Message, || code.map(|(_, level)| Source::Message.with(level)))
     }
