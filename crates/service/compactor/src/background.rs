@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use crate::error::CompactError;
 
 /// A queue has fallen behind once it has had work for this long without a break. The next fold is due by then.
-const OVERDUE_AFTER: Duration = Duration::from_secs(300);
+const OVERDUE_AFTER: Duration = Duration::from_mins(5);
 
 struct Background {
     workers: Workers,

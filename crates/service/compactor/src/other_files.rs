@@ -8,7 +8,7 @@ use std::{collections::VecDeque, time::Duration};
 use crate::disk::DiskSpace;
 
 /// Time after which other files count as lasting.
-const LASTING_AFTER: Duration = Duration::from_secs(3600);
+const LASTING_AFTER: Duration = Duration::from_hours(1);
 
 /// Other files may grow by one part of the disk in this many at once. They include Skald's own WAL and caches.
 const GROWTH_DIVISOR: u64 = 20;
@@ -52,7 +52,7 @@ mod tests {
         for history in histories {
             let mut files = OtherFiles::default();
             for &(minutes, percent, expect) in history {
-                let (disk, now) = (DiskSpace { used_bytes: 0, size_bytes: 100 }, Duration::from_secs(60 * minutes));
+                let (disk, now) = (DiskSpace { used_bytes: 0, size_bytes: 100 }, Duration::from_mins(minutes));
                 assert_eq!(files.have_grown(percent, disk, now), expect, "{history:?} at {minutes}");
             }
         }

@@ -15,7 +15,7 @@ use tokio::sync::Mutex;
 use crate::{config::CompactorConfig, error::CompactError, rule_sets::RuleSets, time::TrustedClock};
 
 /// Interval between reads of the record, which another compactor may have changed.
-const EXCHANGE_INTERVAL: Duration = Duration::from_secs(300);
+const EXCHANGE_INTERVAL: Duration = Duration::from_mins(5);
 
 /// Failure to apply a pending change.
 #[derive(Debug, thiserror::Error)]

@@ -31,7 +31,7 @@ use crate::{
 };
 
 /// The limit on the disk spares rows of this age. Other files may fill the disk, and the latest lines may say why.
-pub(crate) const DISK_SPARES: Duration = Duration::from_secs(3600);
+pub(crate) const DISK_SPARES: Duration = Duration::from_hours(1);
 
 /// Percentage from which a disk without a limit is announced as nearly full. Ingesters reject pushes from 90.
 const DISK_WARNING_PERCENT: u64 = 80;

@@ -26,13 +26,13 @@ use tokio::time::Instant;
 use crate::error::CompactError;
 
 /// Interval between writes of the time record. After a kill, the time since the last one looks like a jump.
-const SAVE_INTERVAL: Duration = Duration::from_secs(300);
+const SAVE_INTERVAL: Duration = Duration::from_mins(5);
 
 /// The same while a jump is in doubt, so that a kill loses little of the running time.
 const SAVE_INTERVAL_IN_DOUBT: Duration = Duration::from_secs(30);
 
 /// Compactors that keep no time record read the bucket's clock at least this often.
-const READ_INTERVAL_WITHOUT_RECORD: Duration = Duration::from_secs(3600);
+const READ_INTERVAL_WITHOUT_RECORD: Duration = Duration::from_hours(1);
 
 /// One reading of the bucket's clock, and what follows from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

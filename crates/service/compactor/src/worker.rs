@@ -27,7 +27,7 @@ const RUNS_WAITING_MAX: usize = 8;
 const LOST_MAX: u64 = 4;
 
 /// Time after which a forced round leaves the remaining work to ordinary ones.
-const FORCED_ROUND_MAX: Duration = Duration::from_secs(3600);
+const FORCED_ROUND_MAX: Duration = Duration::from_hours(1);
 
 /// A request for a forced round, with the channel for its result.
 type RunRequest = (Scope, oneshot::Sender<Result<FoldSummary, CompactError>>);

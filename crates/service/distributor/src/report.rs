@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Minimum interval between a tenant's warnings about records without a time. For some senders these are normal.
-const UNDATED_INTERVAL: Duration = Duration::from_secs(600);
+const UNDATED_INTERVAL: Duration = Duration::from_mins(10);
 
 /// Counts and logs rejections. Clones share the counters and the log.
 #[derive(Clone)]

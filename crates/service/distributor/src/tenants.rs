@@ -11,7 +11,7 @@ use skald_limits::Limits;
 use skald_model::{TenantId, Timestamp};
 
 /// Time without a push after which a tenant's state is removed. It is longer than a label stays demoted.
-const IDLE: Duration = Duration::from_secs(26 * 3600);
+const IDLE: Duration = Duration::from_hours(26);
 
 /// One `T` for each tenant, each with its own lock.
 #[derive(Default)]

@@ -73,7 +73,7 @@ impl World {
             ring_position: Arc::new(Default::default),
             healthy_distributors: Arc::new(|| 4),
             ingesters: clients,
-            remote_timeout: Duration::from_secs(60),
+            remote_timeout: Duration::from_mins(1),
             body_bytes_max: self.body_bytes_max.unwrap_or(1000),
             elasticsearch_labels: skald_config::DistributorConfig::default().elasticsearch_labels,
             retention_enabled: self.retention_enabled,
@@ -109,7 +109,7 @@ async fn push_through(router: axum::Router, path: &str, body: String) -> (u16, S
     let response = router.oneshot(request.expect("valid")).await.expect("never fails");
     let (status, retry) = (response.status().as_u16(), response.headers().contains_key(header::RETRY_AFTER));
     let text = response.into_body().collect().await.expect("in memory").to_bytes();
-    (status, String::from_utf8_lossy(&text).into_owned(), retry)
+    (status, String::from_utf8_lossy_owned(text.into()), retry)
 }
 
 #[tokio::test]

@@ -33,7 +33,7 @@ use super::common::{Api, Seconds, bad_request, bad_time, catalog_error, parse_ti
 const REQUEST_ID: &str = "x-delete-request-id";
 
 /// The longest `max_interval`, Loki's default of `delete_max_interval`.
-const INTERVAL_MAX: Duration = Duration::from_secs(24 * 3600);
+const INTERVAL_MAX: Duration = Duration::from_hours(24);
 
 /// Error message while retention is disabled. Loki has no such route in that case and returns a bare 404.
 const DISABLED: &str = "deletes are not enabled: set compactor.retention_enabled to true";

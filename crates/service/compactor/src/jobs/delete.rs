@@ -32,7 +32,7 @@ use crate::{
 };
 
 /// Finished requests stay listed for this long, and at most [`RECORDS_MAX`] of them. The ledger keeps all.
-const RECORD_AGE: Duration = Duration::from_secs(30 * 86_400);
+const RECORD_AGE: Duration = Duration::from_hours(30 * 24);
 const RECORDS_MAX: usize = 200;
 
 /// Retention intervals without progress after which the leader takes over the sections of others.

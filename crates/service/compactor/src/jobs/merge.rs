@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Interval between plans while the root is unchanged. Time alone can make a merge due.
-const REPLAN_INTERVAL: Duration = Duration::from_secs(300);
+const REPLAN_INTERVAL: Duration = Duration::from_mins(5);
 
 /// The last generation for which the plan was empty, and the time of that plan.
 #[derive(Clone, Copy, Debug)]

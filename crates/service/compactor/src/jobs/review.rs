@@ -13,7 +13,7 @@ use crate::{error::CompactError, neighbours::Neighbours, summary::FoldSummary};
 
 /// Settled losses stay in the root, and so in the metrics, for this long, and at most [`SETTLED_MAX`] of them.
 /// A loss of which queries warn stays longer.
-const SETTLED_AGE: Duration = Duration::from_secs(24 * 3600);
+const SETTLED_AGE: Duration = Duration::from_hours(24);
 const SETTLED_MAX: usize = 100;
 
 /// Time by which a lost row may have been ahead of the clock. It far exceeds the default `creation_grace_period`.

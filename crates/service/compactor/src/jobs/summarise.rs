@@ -38,10 +38,10 @@ use crate::{error::CompactError, schedule::Schedule, summary::FoldSummary};
 const WORK_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// Interval between plans while the root is unchanged. Another compactor may have left its windows to this one.
-const REPLAN_INTERVAL: Duration = Duration::from_secs(300);
+const REPLAN_INTERVAL: Duration = Duration::from_mins(5);
 
 /// Interval at which all summaries are listed and read, to find those that are damaged or belong to no window.
-const REVIEW_INTERVAL: Duration = Duration::from_secs(7 * 24 * 3600);
+const REVIEW_INTERVAL: Duration = Duration::from_hours(7 * 24);
 
 /// A window that deserves a summary.
 struct LargeWindow<'a> {

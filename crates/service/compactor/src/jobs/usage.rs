@@ -18,10 +18,10 @@ use self::erasure::Eraser;
 use super::context::Context;
 use crate::{error::CompactError, rules::Rules, schedule::Schedule};
 
-const INTERVAL: Duration = Duration::from_secs(3600);
+const INTERVAL: Duration = Duration::from_hours(1);
 
 /// Time after the end of a day in which gateways may still overwrite its increments.
-const SETTLING: Duration = Duration::from_secs(2 * 3600);
+const SETTLING: Duration = Duration::from_hours(2);
 
 /// Keeps `usage/` and `refusals/` small.
 pub(crate) struct UsageJob {

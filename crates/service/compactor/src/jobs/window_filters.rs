@@ -39,16 +39,16 @@ use crate::{error::CompactError, schedule::Schedule, summary::FoldSummary};
 const WORK_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// Interval between plans while the root is unchanged. Another compactor may have left its days to this one.
-const REPLAN_INTERVAL: Duration = Duration::from_secs(300);
+const REPLAN_INTERVAL: Duration = Duration::from_mins(5);
 
 /// Interval at which all filters are listed, to find those that are incomplete or belong to no day.
-const REVIEW_INTERVAL: Duration = Duration::from_secs(7 * 24 * 3600);
+const REVIEW_INTERVAL: Duration = Duration::from_hours(7 * 24);
 
 /// Bytes of the newest days' parts whose checksums a review verifies. All parts are a twelfth of the bucket.
 const VERIFIED_BYTES_MAX: u64 = 256 << 20;
 
 /// Time from the review at the start to the first that verifies. A new process needs the bucket for its empty caches.
-const VERIFICATION_DELAY: Duration = Duration::from_secs(3600);
+const VERIFICATION_DELAY: Duration = Duration::from_hours(1);
 
 /// A day that deserves window filters.
 struct LargeDay<'a> {

@@ -10,7 +10,7 @@ use skald_segment::SectionIndex;
 use tokio::{sync::Mutex, time::timeout};
 
 /// Timeout for a reservation.
-pub(super) const MEMORY_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const MEMORY_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Indexes up to this size are part of the memory that every task reserves.
 const INCLUDED_BYTES: u64 = 4 << 20;

@@ -38,8 +38,8 @@ fn set_error(site: &Site, seconds: i64) {
 async fn run(site: &Site, compactor: &Compactor, minutes: u64) {
     compactor.run_now().await.unwrap();
     for _ in 0..minutes / 10 {
-        site.pass(Duration::from_secs(600));
-        tokio::time::advance(Duration::from_secs(600)).await;
+        site.pass(Duration::from_mins(10));
+        tokio::time::advance(Duration::from_mins(10)).await;
         compactor.run_now().await.unwrap();
     }
 }
@@ -108,7 +108,7 @@ async fn running_time_is_summed_over_kills_and_further_gaps() {
 #[tokio::test(start_paused = true)]
 async fn a_restart_alone_holds_nothing() {
     let site = month().await;
-    site.pass(Duration::from_secs(600));
+    site.pass(Duration::from_mins(10));
     site.cluster.limits.lock().retention_period = Period(Duration::from_secs(3 * DAY_S as u64 + 300));
     site.round().await;
     assert_eq!(site.rows().await, site.written[1..]);
@@ -214,7 +214,7 @@ async fn a_full_bucket_loses_no_pack_to_a_jump() {
 /// A site with one old row, and compactors with a cancel period of three hours.
 async fn deletable() -> (Site, Arc<Compactor>) {
     let mut site = Site::new();
-    site.cluster.cancel_period = Duration::from_secs(3 * 3600);
+    site.cluster.cancel_period = Duration::from_hours(3);
     site.write([Timestamp::from_secs(1_750_000_000).0]).await;
     let compactor = site.round().await;
     (site, compactor)

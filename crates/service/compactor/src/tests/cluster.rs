@@ -89,7 +89,7 @@ impl Cluster {
             flush_options: WriterOptions::default(),
             // Like the cancel period, the delay has tests of its own.
             config: CompactorConfig {
-                interval: Duration::from_secs(3600),
+                interval: Duration::from_hours(1),
                 retention_delay: Duration::ZERO,
                 ..CompactorConfig::default()
             },

@@ -51,7 +51,7 @@ async fn assert_stored(cluster: &Cluster, expect: &BTreeSet<String>, case: &str)
 /// Runs a round with the merges that would wait for further folds, and returns a `counter` of its summary.
 pub(super) async fn final_round(cluster: &Cluster, counter: &str) -> u64 {
     let request = Request::post("/compactor/run?final=true").body(Body::empty()).unwrap();
-    let response = timeout(Duration::from_secs(600), cluster.compactor().router().oneshot(request)).await;
+    let response = timeout(Duration::from_mins(10), cluster.compactor().router().oneshot(request)).await;
     let response = response.expect("the merges come to an end").unwrap();
     if response.status() == 204 {
         return 0;

@@ -1,6 +1,6 @@
 //! Retention and delete requests.
 
-use std::sync::Arc;
+use std::{assert_matches, sync::Arc};
 
 use axum::{body::Body, http::Request};
 use skald_catalog::{Change, CommitId, DeleteChange, keys};
@@ -194,7 +194,7 @@ async fn an_older_root_brings_back_neither_deleted_rows_nor_cancelled_requests()
         cluster.compactor().run_now().await.unwrap();
         assert_eq!(folded_lines(&cluster).await, ["open", "secret pushed afterwards"], "{requests}");
         let content = cluster.content().await;
-        assert!(matches!(&content.root().deletes[..], [request] if !request.is_pending()), "{requests}");
+        assert_matches!(&content.root().deletes[..], [request] if !request.is_pending(), "{requests}");
     }
 }
 

@@ -16,7 +16,7 @@ use crate::Compactor;
 
 const DAY_NS: i64 = DAY_HOURS * HOUR_NS;
 const TODAY: i64 = NOW_MS as i64 * 1_000_000 / DAY_NS;
-const HOUR: Duration = Duration::from_secs(3600);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// Stores an increment in which each of `senders` has sent a byte, and a byte was read of each of `read`.
 async fn record(site: &Site, ago: i64, number: u64, senders: &[&str], read: &[&str]) {

@@ -1,6 +1,6 @@
 //! Lines that agents push after their copies were imported from Loki.
 
-use std::sync::Arc;
+use std::{assert_matches, sync::Arc};
 
 use skald_catalog::{Change, CommitId, Entry, RootOutcome, keys};
 use skald_model::{CommitVector, Labels, Rows, RowsBuilder, TenantId, Timestamp, imported};
@@ -38,7 +38,7 @@ pub(super) async fn import(cluster: &Cluster, texts: &[&str]) {
     let added = directory.sections.into_iter().map(|section| Entry::new(name.clone(), section)).collect();
     let (base, change) = (cluster.content().await, Change { added, ..Change::default() });
     let outcome = cluster.catalog.commit(&base, CommitId(77), Timestamp(0), change).await.unwrap();
-    assert!(matches!(outcome, RootOutcome::Committed(_)));
+    assert_matches!(outcome, RootOutcome::Committed(_));
 }
 
 async fn sources(cluster: &Cluster) -> Vec<String> {

@@ -50,7 +50,7 @@ async fn after_slip(period: Period) -> Site {
 }
 
 async fn pass(site: &Site, hours: u64) {
-    let time = Duration::from_secs(hours * 3600);
+    let time = Duration::from_hours(hours);
     site.pass(time);
     tokio::time::advance(time).await;
 }

@@ -22,8 +22,8 @@ use super::{
 };
 use crate::Compactor;
 
-const MINUTE: Duration = Duration::from_secs(60);
-const HOUR: Duration = Duration::from_secs(3600);
+const MINUTE: Duration = Duration::from_mins(1);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// Makes `m0` the only compactor, beside four ingesters and a gateway.
 fn join(site: &Site) {

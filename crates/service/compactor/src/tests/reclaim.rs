@@ -126,7 +126,7 @@ async fn without_a_limit_only_a_shorter_period_frees_rows() {
     // There is no room for all folds at once, so some may fail.
     let _ = compactor.run_now().await;
     assert!(disk.percent() > 85);
-    disk.site.cluster.limits.lock().retention_period = Period(Duration::from_secs(5 * 86_400 + 3600));
+    disk.site.cluster.limits.lock().retention_period = Period(Duration::from_hours(5 * 24 + 1));
     compactor.run_now().await.unwrap();
     assert!(disk.percent() <= 85, "{}", disk.percent());
     assert_eq!(disk.days_kept().await, 5);

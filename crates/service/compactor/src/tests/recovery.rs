@@ -1,5 +1,7 @@
 //! Damage to the catalog's own objects.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 use skald_blob::BlobStore;
 use skald_catalog::{
@@ -122,7 +124,7 @@ async fn no_commit_takes_the_place_of_a_missing_root() {
     site.delete_all(ROOTS).await;
     let genesis = Content::genesis(0);
     let outcome = site.cluster.catalog.commit(&genesis, CommitId(1 << 40), Timestamp(0), Change::default()).await;
-    assert!(matches!(outcome, Ok(RootOutcome::Lost)), "{outcome:?}");
+    assert_matches!(outcome, Ok(RootOutcome::Lost));
     assert_eq!(behind.run_now().await.unwrap().folds, 0, "it follows the copy");
 }
 
@@ -171,7 +173,7 @@ async fn a_root_of_a_newer_release_is_no_damage() {
     site.pass(GRACE);
     let error = site.cluster.compactor().run_now().await.unwrap_err();
     assert!(error.to_string().contains("newer release"), "{error}");
-    assert!(matches!(site.cluster.catalog.audit(GRACE).await, Err(CatalogError::Format { .. })));
+    assert_matches!(site.cluster.catalog.audit(GRACE).await, Err(CatalogError::Format { .. }));
     assert_eq!(site.cluster.catalog.list_all("").await.unwrap(), before);
 }
 
@@ -216,7 +218,7 @@ async fn logs_are_read_despite_a_lost_registration_or_a_damaged_seal() {
     catalog.seal_log(&LogPosition { writer: writer.clone(), seq: 2 }).await.unwrap();
     site.harm(&keys::log_key(&writer, 2), Harm::Cut).await;
     site.delete_all("writers/").await;
-    assert!(matches!(catalog.log_object(&writer, 2).await, Ok(Some(LogObject::Seal))));
+    assert_matches!(catalog.log_object(&writer, 2).await, Ok(Some(LogObject::Seal)));
     site.round().await;
     assert_eq!(site.rows().await, site.written);
     assert_eq!(catalog.writers().await.unwrap(), [writer]);

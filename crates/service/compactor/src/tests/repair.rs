@@ -1,6 +1,6 @@
 //! Repairs of buckets that compactors have written, and go on with.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use skald_blob::BlobStore;
 use skald_catalog::{Action, CatalogError, CommitId, Extent, GRACE, LossRecord, LossState, LossSubject, Step};
@@ -38,7 +38,7 @@ async fn a_lost_catalog_is_not_taken_for_an_empty_one_and_is_rebuilt() {
     site.delete_all(ROOT_COPY).await;
 
     let before = site.keys("").await;
-    assert!(matches!(site.cluster.catalog.newest_root().await, Err(CatalogError::Lost { .. })));
+    assert_matches!(site.cluster.catalog.newest_root().await, Err(CatalogError::Lost { .. }));
     for compactor in [&running, &site.cluster.compactor()] {
         let error = compactor.run_now().await.unwrap_err();
         assert!(error.to_string().contains("skaldctl bucket repair"), "{error}");
@@ -47,7 +47,7 @@ async fn a_lost_catalog_is_not_taken_for_an_empty_one_and_is_rebuilt() {
     assert_eq!(site.keys("").await, before);
 
     let steps = site.repair(0).await;
-    assert!(matches!(&steps[..], [Step { action: Action::Rebuild, .. }]), "{steps:?}");
+    assert_matches!(&steps[..], [Step { action: Action::Rebuild, .. }]);
     assert_eq!(site.verify().await.losses, []);
     assert!(running.run_now().await.unwrap().generation > generation);
     site.settle().await;
@@ -123,7 +123,7 @@ async fn an_object_that_changes_after_the_plan_loses_no_further_rows() {
     let repair = site.repairer(0);
     let steps = repair.plan(&site.verify().await).await.unwrap();
     site.harm(&key, Harm::Delete).await;
-    assert!(matches!(repair.apply(&steps[0]).await, Err(CatalogError::Unplanned { .. })));
+    assert_matches!(repair.apply(&steps[0]).await, Err(CatalogError::Unplanned { .. }));
     site.store.put(&key, intact).await.unwrap();
     repair.apply(&steps[0]).await.unwrap();
     assert_eq!(site.rows().await, ["t x 1 one", "u x 1 two"]);
@@ -142,7 +142,7 @@ async fn a_gap_is_given_up_unless_replicas_cover_it() {
         site.store.delete(&site.keys("log/").await[1..=missing]).await.unwrap();
         site.written.drain(1..=missing);
         let with_replicas = site.repairer(1).plan(&site.verify().await).await.unwrap();
-        assert!(matches!(&with_replicas[..], [Step { action: Action::Refer(_), .. }]), "{with_replicas:?}");
+        assert_matches!(&with_replicas[..], [Step { action: Action::Refer(_), .. }]);
         if is_recorded {
             site.round().await;
         }
@@ -178,7 +178,7 @@ async fn given_up_losses_stay_in_the_root_until_they_are_dismissed() {
     site.write([1]).await;
     site.round().await;
     let (catalog, now) = (&site.cluster.catalog, Timestamp::from_millis(NOW_MS as i64));
-    let last_week = now.earlier_by(Duration::from_secs(7 * 24 * 3600));
+    let last_week = now.earlier_by(Duration::from_hours(7 * 24));
     for number in 0..120 {
         let tenant = TenantId::new(if number == 0 { "first" } else { "t" }).ok();
         let extent = Extent { tenant, from: Timestamp(number), through: Timestamp(number), rows: Some(1) };

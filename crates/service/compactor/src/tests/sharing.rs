@@ -206,7 +206,7 @@ async fn a_part_that_waits_for_its_upload_leaves_its_core_to_the_next() {
             }
         })
     });
-    let summary = timeout(Duration::from_secs(60), owner.run_now()).await.unwrap().unwrap();
+    let summary = timeout(Duration::from_mins(1), owner.run_now()).await.unwrap().unwrap();
     assert_eq!((summary.merges, packs.load(Ordering::Relaxed)), (1, 3));
     assert_eq!(site.rows().await.len(), 4);
 }

@@ -1,6 +1,6 @@
 //! Summaries follow the sections of their windows.
 
-use std::sync::Arc;
+use std::{assert_matches, sync::Arc};
 
 use skald_blob::{BlobStore, MemoryStore};
 use skald_catalog::{Change, CommitId, Entry, RootOutcome, keys};
@@ -32,10 +32,7 @@ async fn section(store: &dyn BlobStore, number: u128, run: u128, texts: &[&str])
 pub(super) async fn commit(cluster: &Cluster, change: Change) {
     let base = cluster.content().await;
     let id = CommitId(1000 + u128::from(base.root().generation));
-    assert!(matches!(
-        cluster.catalog.commit(&base, id, Timestamp(0), change).await.unwrap(),
-        RootOutcome::Committed(_)
-    ));
+    assert_matches!(cluster.catalog.commit(&base, id, Timestamp(0), change).await.unwrap(), RootOutcome::Committed(_));
 }
 
 /// Returns the bytes of lines in the window's summary, if there is one.

@@ -29,7 +29,7 @@ const SHARD_RATE_MAX: u64 = 1536 << 10;
 
 /// After a push older than `catch_up.min_age`, a stream's lines are backlog for this long, unless they are younger than
 /// [`CAUGHT_UP_AGE`]. Otherwise the last `min_age` of a backlog would hit the limits for fresh lines all at once.
-const CATCHING_UP: Duration = Duration::from_secs(5 * 60);
+const CATCHING_UP: Duration = Duration::from_mins(5);
 
 /// Twice the time for which agents usually collect a batch.
 const CAUGHT_UP_AGE: Duration = Duration::from_secs(2);

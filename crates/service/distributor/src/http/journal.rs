@@ -48,7 +48,7 @@ const PARSED_BYTES_MAX: usize = 40 * CHUNK_BYTES;
 const BATCHES_AHEAD_MAX: usize = 8;
 
 /// Limit on the wait of one batch. A client that has gone is not noticed while its body is not read.
-const STORE_TIMEOUT: Duration = Duration::from_secs(300);
+const STORE_TIMEOUT: Duration = Duration::from_mins(5);
 
 pub(crate) fn router(pipeline: Arc<Pipeline>) -> Router {
     Router::new().route("/insert/journald/upload", post(receive)).with_state(pipeline)

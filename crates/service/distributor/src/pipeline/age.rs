@@ -80,7 +80,7 @@ mod tests {
 
     use super::*;
 
-    const YEAR: Duration = Duration::from_secs(365 * 86_400);
+    const YEAR: Duration = Duration::from_hours(365 * 24);
     const START: Timestamp = Timestamp::from_secs(1_800_000_000);
 
     #[tokio::test(start_paused = true)]
@@ -99,7 +99,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_witness_reveals_a_clock_that_was_ahead_from_the_start() {
         let now = START.later_by(YEAR);
-        let slightly_behind = now.earlier_by(Duration::from_secs(60));
+        let slightly_behind = now.earlier_by(Duration::from_mins(1));
         for (witnessed, expect) in
             [(None, now), (Some(START), START), (Some(slightly_behind), now), (Some(Timestamp::MAX), now)]
         {

@@ -93,7 +93,7 @@ mod tests {
         );
         let many: String = (0..=LISTED_TENANTS_MAX).map(|number| format!("  t{number}:\n")).collect();
         assert_eq!(series_with(&format!("overrides:\n{many}")), usual);
-        tokio::time::advance(Duration::from_secs(26 * 3600)).await;
+        tokio::time::advance(Duration::from_hours(26)).await;
         assert!(series_with("").is_empty());
     }
 }

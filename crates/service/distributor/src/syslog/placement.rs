@@ -20,16 +20,16 @@ use super::{
 const OLDEST: Timestamp = Timestamp::from_secs(1_041_379_200);
 
 /// Distance that a timestamp keeps from the tenant's age limit, so that it is still accepted after retries.
-const AGE_MARGIN: Duration = Duration::from_secs(3600);
+const AGE_MARGIN: Duration = Duration::from_hours(1);
 
 /// Limit on the streams of a listener whose tenant has a higher limit, or none.
 const STREAMS_MAX: u64 = 100_000;
 
 /// Time after which a silent stream no longer counts.
-const STREAM_IDLE: Duration = Duration::from_secs(3600);
+const STREAM_IDLE: Duration = Duration::from_hours(1);
 
 /// Minimum interval between scans for silent streams.
-const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+const SWEEP_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The recent timestamps and streams of a listener.
 #[derive(Default)]

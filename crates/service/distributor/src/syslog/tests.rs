@@ -74,7 +74,7 @@ impl World {
             ingesters: Arc::new(
                 move |member| if is_broken.load(Ordering::Relaxed) { broken(member) } else { healthy(member) },
             ),
-            remote_timeout: Duration::from_secs(60),
+            remote_timeout: Duration::from_mins(1),
             body_bytes_max: 1000,
             elasticsearch_labels: Vec::new(),
             retention_enabled: false,
@@ -129,7 +129,7 @@ impl World {
     }
 
     async fn until(&self, condition: impl Fn(&Self) -> bool) {
-        let deadline = Instant::now() + Duration::from_secs(60);
+        let deadline = Instant::now() + Duration::from_mins(1);
         while !condition(self) {
             assert!(Instant::now() < deadline, "timed out with {} rows", self.rows().len());
             sleep(Duration::from_millis(10)).await;

@@ -1,6 +1,6 @@
 //! Lines that are already past their retention period.
 
-use std::sync::Arc;
+use std::{assert_matches, sync::Arc};
 
 use axum::{body::Body, http::Request};
 use prometheus_client::{encoding::text::encode, registry::Registry};
@@ -94,7 +94,7 @@ async fn every_protocol_records_them() {
         let (status, text, _) = push_to(&distributor, path, body).await;
         assert!((200..300).contains(&status) && !text.contains("rejected"), "{path}: {status} {text}");
         let rows = recorded(&distributor);
-        assert!(matches!(&rows[..], [row] if row.ends_with("past_retention: stored 1 line, 1 B")), "{path}: {rows:?}");
+        assert_matches!(&rows[..], [row] if row.ends_with("past_retention: stored 1 line, 1 B"), "{path}");
         assert_eq!(stored_rows(&distributor, &stored).await.len(), 1, "{path}");
     }
 }

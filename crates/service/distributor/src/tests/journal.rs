@@ -1,6 +1,6 @@
 //! Uploads of the journal through the router.
 
-use std::{convert::Infallible, time::Duration};
+use std::{assert_matches, convert::Infallible, time::Duration};
 
 use axum::{body::Body, http::Request};
 use futures::{StreamExt, stream};
@@ -55,7 +55,7 @@ async fn an_upload_at_the_stream_limit_stores_the_other_streams_and_fails() {
     let request = Request::post(PATH).header("x-scope-orgid", "t").body(Body::from_stream(body)).unwrap();
     assert_eq!(distributor.router().oneshot(request).await.unwrap().status(), 503);
     let rows = stored_rows(&distributor, &stored).await;
-    assert!(matches!(&rows[..], [row] if row.contains("seqnum=2")), "{rows:?}");
+    assert_matches!(&rows[..], [row] if row.contains("seqnum=2"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -46,7 +46,7 @@ async fn responses_and_stored_lines() {
         assert_eq!(response.status(), status, "{part}");
         let body = response.into_body().collect().await.unwrap();
         assert_eq!(body.trailers().is_some_and(|trailers| trailers["grpc-status"] == "0"), status == 200, "{part}");
-        let text = String::from_utf8_lossy(&body.to_bytes()).into_owned();
+        let text = String::from_utf8_lossy_owned(body.to_bytes().into());
         assert!(text.contains(part), "{text:?} lacks {part:?}");
         let batches: Vec<_> = stored.lock().drain(..).flat_map(|request| request.batches).collect();
         let rows: usize = batches.into_iter().map(|batch| StreamBatch::decode(batch).unwrap().len()).sum();

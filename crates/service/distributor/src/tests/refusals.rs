@@ -1,5 +1,7 @@
 //! The record of refusals.
 
+use std::assert_matches;
+
 use prometheus_client::{encoding::text::encode, registry::Registry};
 use skald_model::{Labels, TenantId};
 use skald_usage::{RefusalReport, Selection};
@@ -130,7 +132,7 @@ async fn an_upload_that_fails_at_the_stream_limit_has_no_other_reason() {
     let entry = format!("__REALTIME_TIMESTAMP={}\n_COMM=new\nMESSAGE=x\n\n", NOW / 1000);
     assert_eq!(push_to(&distributor, "/insert/journald/upload", entry).await.0, 503);
     let rows = recorded(&distributor);
-    assert!(matches!(&rows[..], [row] if row.contains("stream_limit: retry")), "{rows:?}");
+    assert_matches!(&rows[..], [row] if row.contains("stream_limit: retry"));
 }
 
 #[tokio::test]

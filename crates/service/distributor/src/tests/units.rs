@@ -1,5 +1,7 @@
 //! Timestamps in another unit, in each protocol.
 
+use std::assert_matches;
+
 use axum::{body::Body, http::Request};
 use serde_json::json;
 use tower::ServiceExt;
@@ -42,7 +44,7 @@ async fn another_unit_is_rejected_with_its_cause_whatever_the_limit_on_age() {
             assert!(got == status && text.contains("timestamp too old") && text.contains(cause), "{case}");
             assert_eq!(text.contains("oldest acceptable"), settings.is_empty(), "{case}");
             let rows = recorded(&distributor);
-            assert!(matches!(&rows[..], [row] if row.contains("wrong_unit_of_time: lost 1 line")), "{case} {rows:?}");
+            assert_matches!(&rows[..], [row] if row.contains("wrong_unit_of_time: lost 1 line"), "{case}");
             assert!(stored_rows(&distributor, &stored).await.is_empty(), "{case}");
         }
     }
@@ -58,7 +60,7 @@ async fn a_guessed_field_in_another_unit_is_no_timestamp() {
         let response = distributor.router().oneshot(request).await.unwrap();
         assert!(response.status() == 204 && response.headers().contains_key("warning"), "{field}: {response:?}");
         let rows = stored_rows(&distributor, &stored).await;
-        assert!(matches!(&rows[..], [row] if row.ends_with(&date(nanos))), "the field stays metadata: {rows:?}");
+        assert_matches!(&rows[..], [row] if row.ends_with(&date(nanos)), "the field stays metadata");
     }
 }
 

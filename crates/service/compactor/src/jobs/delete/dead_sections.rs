@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Rows may be this much newer than the time in their object's key, which comes from a compactor's clock.
-const CLOCK_SKEW_MAX: Duration = Duration::from_secs(24 * 3600);
+const CLOCK_SKEW_MAX: Duration = Duration::from_hours(24);
 
 /// Searches objects for dead sections with deleted rows.
 #[derive(Default)]

@@ -10,7 +10,7 @@ use super::{GcJob, roots::Roots};
 use crate::{error::CompactError, jobs::context::Context};
 
 /// Time for which superseded roots and their pages still stay. Readers and commits step from root to root.
-const ROOT_GRACE: Duration = Duration::from_secs(60);
+const ROOT_GRACE: Duration = Duration::from_mins(1);
 
 impl GcJob {
     /// Deletes the objects with rows that the newest root does not need. Returns `false` if they have to stay.

@@ -20,13 +20,13 @@ use super::{SETTLING, delete_replaced, has_expired, list, stored_values::StoredV
 use crate::{error::CompactError, jobs::context::Context, rules::Rules};
 
 /// Time by which the timestamp of a line may be ahead of its arrival, or its count behind.
-const SKEW: Duration = Duration::from_secs(3600);
+const SKEW: Duration = Duration::from_hours(1);
 
 /// The day on which a request was processed settles at most this much later, to be erased within 24 hours.
-const DELAY_MAX: Duration = Duration::from_secs(23 * 3600 + 1800);
+const DELAY_MAX: Duration = Duration::from_mins(23 * 60 + 30);
 
 /// Time after the end of such a day that gateways still get for their last write.
-const SETTLING_MIN: Duration = Duration::from_secs(15 * 60);
+const SETTLING_MIN: Duration = Duration::from_mins(15);
 
 /// Memory of a candidate beside its text.
 const CANDIDATE_BYTES: usize = 128;

@@ -16,7 +16,7 @@ const FAILURES_MIN: u32 = 2;
 /// Time without a failure after which a successful call ends that.
 const RECOVERY_TIME: Duration = Duration::from_secs(5);
 /// Time without a failure after which an entry is dropped, because its ingester may have left the ring.
-const ENTRY_AGE_MAX: Duration = Duration::from_secs(600);
+const ENTRY_AGE_MAX: Duration = Duration::from_mins(10);
 
 /// The recent failures of calls, by ingester.
 #[derive(Default)]

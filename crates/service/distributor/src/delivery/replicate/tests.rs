@@ -1,5 +1,7 @@
 //! Tests of quorums, with ingesters that accept, reject, fail or hang.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 use prometheus_client::registry::Registry;
 use rand::{Rng, SeedableRng, rngs::StdRng};
@@ -52,7 +54,7 @@ fn a_quorum_of_each_stream_decides() {
     for behaviours in
         [[Fail, Fail, Store], [Silent, Fail, Store], [Silent, Silent, Store], [RejectOnly("a"), Fail, Silent]]
     {
-        assert!(matches!(run(behaviours).0, Err(ReplicateError::Quorum(_))), "{behaviours:?}");
+        assert_matches!(run(behaviours).0, Err(ReplicateError::Quorum(_)), "{behaviours:?}");
     }
 }
 
@@ -78,7 +80,7 @@ async fn a_hung_ingester_does_not_use_up_the_bytes_in_flight() {
     let start = tokio::time::Instant::now();
     for number in 0..pushes {
         let batches = vec![PlacedBatch { token: 1, batch: batch.clone() }];
-        assert!(matches!(replicator.replicate(&ring(3), &tenant, number as u64, batches).await, Ok(None)));
+        assert_matches!(replicator.replicate(&ring(3), &tenant, number as u64, batches).await, Ok(None));
     }
     assert_eq!((start.elapsed(), stored.lock().len()), (Duration::ZERO, 2 * pushes));
 }
@@ -105,7 +107,7 @@ async fn a_replaced_ingester_gets_pushes_again() {
     }
     let mut received = Vec::new();
     for number in 0..4 {
-        assert!(matches!(replicator.replicate(&view, &tenant, number, vec![batch("a")]).await, Ok(None)));
+        assert_matches!(replicator.replicate(&view, &tenant, number, vec![batch("a")]).await, Ok(None));
         tokio::time::sleep(Duration::from_secs(3)).await;
         received.push(stored.lock().pop().map(|request| request.batches.len()));
     }
@@ -126,7 +128,7 @@ fn an_empty_ring_is_an_error() {
     let place = |ingesters| Plan::default().add_push(&ring(ingesters), &batches, &Suspects::default());
     assert_eq!(place(0), Err(RingError::Empty));
     let error = place(1).expect_err("too few");
-    assert!(matches!(error, RingError::TooFewReplicas { required: 2, found: 1, .. }));
+    assert_matches!(error, RingError::TooFewReplicas { required: 2, found: 1, .. });
 }
 
 #[tokio::test]
