@@ -58,7 +58,8 @@ impl LargeWindow<'_> {
 
 /// Writes and deletes summaries.
 pub(crate) struct SummariseJob {
-    /// The summaries that may exist. Those that this process has dealt with have the digest of their sections.
+    /// Maps each summary that may exist to a digest of its window's sections, once the summary is up to date. A window
+    /// that cannot be read also gets its digest, so that it is tried again only when its sections change.
     known: BTreeMap<String, Option<u64>>,
     /// The summaries that the last plan called for.
     planned: Option<BTreeSet<String>>,

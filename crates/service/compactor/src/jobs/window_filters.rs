@@ -59,7 +59,8 @@ struct LargeDay<'a> {
 
 /// Writes and deletes window filters.
 pub(crate) struct WindowFiltersJob {
-    /// The folders that may exist. Those that this process has dealt with have the digest of their sections.
+    /// Maps each day's folder that may exist to a digest of the day's sections, once its filters are up to date. A day that
+    /// cannot be read also gets its digest, so that it is tried again only when its sections change.
     known: BTreeMap<String, Option<u64>>,
     /// The last generation for which nothing was left to do.
     finished: u64,
