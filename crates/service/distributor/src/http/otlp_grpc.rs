@@ -16,11 +16,10 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use skald_http_formats::push::{GRPC_ENCODINGS, OtlpEncoding, PushApi, PushBodyError, grpc_frame};
 use skald_server::{ApiError, is_grpc};
-use skald_usage::{Amount, Refusal};
 
 use super::{loki::push, receive::Receiver};
 use crate::{
-    push::{PushError, Reason, RejectedLines, Sender},
+    push::{PushError, RejectedLines, RejectionEvent, Sender},
     report::Reporter,
 };
 
@@ -39,8 +38,8 @@ async fn export(
 ) -> Result<Response, ApiError> {
     if !is_grpc(&headers) {
         let text = "this path takes Content-Type application/grpc; OTLP over HTTP is at /otlp/v1/logs";
-        Reporter::from_ref(&receiver)
-            .record(&sender.tenant, (Refusal::new(Reason::UnreadableBody), Amount::of_push(0)));
+        let error = PushBodyError::Invalid(text.to_owned()).into();
+        Reporter::from_ref(&receiver).rejected(&sender, RejectionEvent::of_push(&error, 0));
         return Err(ApiError::push(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
     }
     let message = match push(receiver, PushApi::OtlpGrpc, sender, &headers, body).await.outcome {

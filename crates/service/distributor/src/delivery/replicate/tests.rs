@@ -114,12 +114,18 @@ async fn a_replaced_ingester_gets_pushes_again() {
     assert_eq!(received, [None, None, Some(0), Some(1)]);
 }
 
-#[test]
-fn replicas_get_the_same_bytes() {
-    let (_, mut stored) = run([Behaviour::Store; 3], false);
-    stored.sort_by_key(|copy| copy.as_ptr());
-    stored.dedup_by_key(|copy| copy.as_ptr());
-    assert_eq!(stored.len(), 2, "not copied in process");
+#[tokio::test]
+async fn replicas_get_the_same_bytes() {
+    let (mut plan, batches) = (Plan::default(), [batch("a"), batch("b")]);
+    plan.add_push(&ring(3), &batches, &Suspects::default()).unwrap();
+    let id = BatchId { distributor: "d".into(), number: 1 };
+    let mut addresses = Vec::new();
+    for content in Content::frames(&plan, &batches, &TenantId::new("t").unwrap(), &id).await {
+        let Content::Frames(frames) = content else { panic!("no frames") };
+        addresses.push(Vec::from_iter(frames.iter().map(|frame| frame.bytes().as_ptr())));
+    }
+    assert_eq!(addresses[0].len(), plan.groups.len());
+    assert_eq!(addresses, vec![addresses[0].clone(); 3], "not copied in process");
 }
 
 #[test]
