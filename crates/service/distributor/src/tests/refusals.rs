@@ -163,7 +163,7 @@ async fn the_metric_counts_the_lines_of_the_record_in_every_protocol() {
         ("/insert/jsonline", documents),
     ];
     for (ingesters, settings, reason) in [
-        (Behaviour::Store, "max_line_size: 5, max_line_size_truncate: false", "line_too_long"),
+        (Behaviour::Store, "enforced_labels: [team]", "missing_enforced_labels"),
         (Behaviour::Store, "block_ingestion_until: '2100-01-01T00:00:00Z'", "blocked_ingestion"),
         (Behaviour::Store, "ingestion_rules: [{name: r, action: replace, regex: x}]", "request_body_too_large"),
         (Behaviour::Reject, "", "stream_limit"),
