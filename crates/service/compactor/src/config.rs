@@ -46,8 +46,6 @@ pub struct CompactorConfig {
     pub disk_percent: u32,
     /// Percentage of that disk from which ingesters refuse pushes. It is freed before that.
     pub refusal_percent: u32,
-    /// Whether only one replica flushes each row. Otherwise one compactor folds all logs, so that it sees all copies.
-    pub has_frames: bool,
     /// Memory that the catalog may take. Beyond it, all jobs stop.
     pub catalog_bytes_max: u64,
     /// Cores that folds may use, and merges as well.
@@ -66,22 +64,21 @@ impl Default for CompactorConfig {
             retention_enabled: false,
             field_columns: true,
             directory: None,
-            retention_interval: Duration::from_secs(600),
+            retention_interval: Duration::from_mins(10),
             retention_delay: RETENTION_DELAY,
-            delete_cancel_period: Duration::from_secs(24 * 3600),
-            delete_settle: Duration::from_secs(2 * 3600),
+            delete_cancel_period: Duration::from_hours(24),
+            delete_settle: Duration::from_hours(2),
             interval: Duration::from_secs(30),
-            writers_probe: Duration::from_secs(600),
+            writers_probe: Duration::from_mins(10),
             grace: GRACE,
-            gc_interval: Duration::from_secs(3600),
-            seal_after: Duration::from_secs(3600),
+            gc_interval: Duration::from_hours(1),
+            seal_after: Duration::from_hours(1),
             disk_percent: 0,
             refusal_percent: 90,
-            has_frames: true,
             catalog_bytes_max: u64::MAX,
             cores: 1,
             part_bytes: 32 << 20,
-            peer_timeout: Duration::from_secs(600),
+            peer_timeout: Duration::from_mins(10),
         }
     }
 }

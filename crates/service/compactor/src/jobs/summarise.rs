@@ -38,10 +38,10 @@ use crate::{error::CompactError, schedule::Schedule, summary::FoldSummary};
 const WORK_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// Interval between plans while the root is unchanged. Another compactor may have left its windows to this one.
-const REPLAN_INTERVAL: Duration = Duration::from_secs(300);
+const REPLAN_INTERVAL: Duration = Duration::from_mins(5);
 
 /// Interval at which all summaries are listed and read, to find those that are damaged or belong to no window.
-const REVIEW_INTERVAL: Duration = Duration::from_secs(7 * 24 * 3600);
+const REVIEW_INTERVAL: Duration = Duration::from_hours(7 * 24);
 
 /// A window that deserves a summary.
 struct LargeWindow<'a> {
@@ -58,7 +58,8 @@ impl LargeWindow<'_> {
 
 /// Writes and deletes summaries.
 pub(crate) struct SummariseJob {
-    /// The summaries that may exist. Those that this process has dealt with have the digest of their sections.
+    /// Maps each summary that may exist to a digest of its window's sections, once the summary is up to date. A window
+    /// that cannot be read also gets its digest, so that it is tried again only when its sections change.
     known: BTreeMap<String, Option<u64>>,
     /// The summaries that the last plan called for.
     planned: Option<BTreeSet<String>>,
@@ -153,7 +154,7 @@ impl SummariseJob {
         };
         // A window that cannot be read must not hold up the older ones. It is tried again when its sections change.
         let is_final = !outcome.as_ref().is_err_and(|error| error.is_transient() || error.is_full());
-        self.known.insert(window.object.clone(), digest.filter(|_| is_final));
+        self.known.insert(window.object.clone(), if is_final { digest } else { None });
         context.metrics.summaries.inc_by(u64::from(outcome?));
         Ok(())
     }

@@ -10,7 +10,7 @@ use super::{GcJob, roots::Roots};
 use crate::{error::CompactError, jobs::context::Context};
 
 /// Time for which superseded roots and their pages still stay. Readers and commits step from root to root.
-const ROOT_GRACE: Duration = Duration::from_secs(60);
+const ROOT_GRACE: Duration = Duration::from_mins(1);
 
 impl GcJob {
     /// Deletes the objects with rows that the newest root does not need. Returns `false` if they have to stay.
@@ -38,7 +38,9 @@ impl GcJob {
             garbage.pages.clear();
         }
         let superseded = garbage.segments.len();
-        if let Some(age) = orphan_age.filter(|_| roots.knows_all_references()) {
+        if let Some(age) = orphan_age
+            && roots.knows_all_references()
+        {
             let before_ms = now.reading.earlier_by(age).as_millis();
             let old = listed.into_iter().filter(|meta| age.is_zero() || meta.modified_ms <= before_ms);
             garbage.add_orphans(roots.kept(), old.map(|meta| meta.key), catalog.shard());
