@@ -39,6 +39,9 @@ const CACHE_GROWTH_INTERVAL: Duration = Duration::from_secs(2);
 /// would stay until a cache is full, and scattered over the heap they pin half as much again. A daily report keeps its entries.
 const UNUSED_ENTRY_INTERVAL: Duration = Duration::from_secs(25 * 3600);
 
+/// Minimum interval between warnings of evicted queries.
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
+
 /// Creates the memory budget from the configured limit, or else that of the container or machine.
 pub(crate) fn budget(config: &Config, metrics: &Metrics) -> Memory {
     let limit = match config.common.memory_limit.bytes() {
@@ -77,6 +80,7 @@ fn sample_forever(memory: &Memory) {
     let waker = Waker::from(Arc::new(Unpark(thread::current())));
     let mut caches_sized = Instant::now();
     let mut unused_evicted = Instant::now();
+    let (mut queries_reported, mut may_warn_from) = (memory.queries_ended(), Instant::now());
     loop {
         memory.watch_caches(&waker);
         let parked = Instant::now();
@@ -108,6 +112,15 @@ fn sample_forever(memory: &Memory) {
         }
         if let Some(bytes) = sample.resident {
             memory.observe(bytes);
+        }
+        let queries = memory.queries_ended() - queries_reported;
+        if queries > 0 && Instant::now() >= may_warn_from {
+            tracing::warn!(
+                queries,
+                "the process is short of memory, and has ended queries of the tenants that held the most; raise \
+                 common.memory_limit"
+            );
+            (queries_reported, may_warn_from) = (queries_reported + queries, Instant::now() + WARNING_INTERVAL);
         }
         if caches_sized.elapsed() >= CACHE_GROWTH_INTERVAL {
             memory.grow_caches();

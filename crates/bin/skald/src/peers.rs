@@ -4,6 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use prometheus_client::metrics::{counter::Counter, family::Family, gauge::Gauge};
 use skald_gossip::Gossip;
+use skald_memory::Memory;
 use skald_outliers::{Gateways, Outliers};
 use skald_ring::{INDEX_GATEWAY_RING, Instance, RingConfig};
 use skald_server::{GrpcPool, MetricRegistry, Metrics, ProcessIdentity, propagate_request};
@@ -20,6 +21,7 @@ pub(crate) struct Peers {
     /// The availability zone of this process, or empty.
     zone: String,
     cross_zone: Traffic,
+    memory: Memory,
     pub(crate) ingester: OnceLock<Arc<dyn IngesterApi>>,
     pub(crate) gateway: OnceLock<Arc<dyn GatewayApi>>,
     pub(crate) usage: OnceLock<Arc<dyn UsageApi>>,
@@ -28,7 +30,7 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    pub(crate) fn new(own: ProcessIdentity, pool: GrpcPool, zone: String, metrics: &Metrics) -> Self {
+    pub(crate) fn new(own: ProcessIdentity, pool: GrpcPool, zone: String, memory: Memory, metrics: &Metrics) -> Self {
         let help = "Bytes of the calls of this process to processes in other zones";
         let bytes: Family<[(&str, &str); 1], Counter> =
             metrics.register(|registry| registry.metric("skald_cross_zone_bytes", help));
@@ -38,6 +40,7 @@ impl Peers {
             own,
             pool,
             zone,
+            memory,
             cross_zone: Traffic { sent, received },
             ingester: OnceLock::new(),
             gateway: OnceLock::new(),
@@ -123,7 +126,7 @@ impl Peers {
             );
             Endpoint::from_static("http://0.0.0.0:0").connect_lazy()
         });
-        let channel = PeerChannel::new(channel, member.callee(self.own.cluster()));
+        let channel = PeerChannel::new(channel, member.callee(self.own.cluster())).within(self.memory.clone());
         let crosses = !self.zone.is_empty() && !member.zone.is_empty() && member.zone != self.zone;
         if crosses { channel.metered(self.cross_zone.clone()) } else { channel }
     }

@@ -128,7 +128,8 @@ impl Shared {
             logins.admit_rulers(rulers.clone());
         }
         let zone = config.ingester.lifecycler.availability_zone.clone();
-        let peers = Arc::new(Peers::new(server.identity().clone(), server.tls().grpc_pool(), zone, metrics));
+        let peers =
+            Arc::new(Peers::new(server.identity().clone(), server.tls().grpc_pool(), zone, memory.clone(), metrics));
         Ok(Self {
             config,
             limits,

@@ -27,7 +27,8 @@ impl Memory {
     }
 
     /// Creates an empty share of `part` for a client's request. The shares of one `owner` cannot fill the part, and none
-    /// can exceed twice the part or half the limit. For [`Part::Queries`] use [`Memory::share`], since they are evicted.
+    /// can exceed twice the part or half the limit. [`Part::Queries`] has neither limit: there, the owner that holds the
+    /// most is the first to have a share evicted.
     pub fn share_for(&self, part: Part, owner: Owner) -> Share {
         let account = self.0.with(|pool| pool.open(part, Some(owner)));
         Share::new(self.0.clone(), account)
@@ -39,7 +40,7 @@ impl Memory {
     }
 
     /// Records the bytes that the process uses. The excess over all shares counts against the budget until the next
-    /// call. Evicts the largest query if the total is too high.
+    /// call. Evicts a query if the total is too high.
     ///
     /// In a [grace period](Memory::in_grace_period), a rise of the excess counts only if the process uses more
     /// than all shares together may hold.

@@ -1,8 +1,8 @@
 //! A per-process memory budget shared by connections, pushes, queries, live tails and folds.
 //!
 //! Code that buffers user data holds a [`Share`] of the [`Memory`] and reports its size. When memory runs short, the
-//! largest query is evicted before small queries or pushes are affected; pushes wait meanwhile. Part of the budget is
-//! reserved for small shares, and no [`Owner`] can fill a part.
+//! [`Owner`] whose queries hold the most loses its largest query, before small queries or pushes are affected; pushes wait
+//! meanwhile. Part of the budget is reserved for small shares, and no owner can fill any other part.
 //!
 //! Shares are estimates. Memory that they miss is reported through [`Memory::observe`] and also counts. Caches are the
 //! exception: they never keep a share from growing, and [shrink](Memory::shrink_caches) when it does.

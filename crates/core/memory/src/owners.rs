@@ -1,7 +1,7 @@
 //! Fair division of a part among the owners of its shares, which are usually tenants.
 //!
 //! An owner may take three quarters of what the others leave. So there is always room for one more owner, however many
-//! requests the others keep open.
+//! requests the others keep open. Queries may take more, and are evicted in the order of their owners' holdings.
 
 use std::{
     collections::BTreeMap,

@@ -57,6 +57,11 @@ impl Account {
     pub(crate) fn is_ended(&self) -> bool {
         self.ended_with.load(Relaxed) > 0
     }
+
+    /// The owner whose limit applies. Queries have no such limit, since eviction takes their memory back.
+    fn limited_owner(&self) -> Option<Owner> {
+        if self.part == Part::Queries { None } else { self.owner }
+    }
 }
 
 /// A share that can be evicted.
@@ -181,7 +186,7 @@ impl Pool {
 
     /// Bytes that `account` may hold at most.
     fn share_max(&self, account: &Account) -> u64 {
-        match account.owner {
+        match account.limited_owner() {
             Some(_) => self.part_max(account.part).saturating_mul(2).min(self.limit / 2),
             None => u64::MAX,
         }
@@ -203,7 +208,7 @@ impl Pool {
     fn fits_part(&self, account: &Account, requested: u64) -> bool {
         let reserved = account.reserved.load(Relaxed);
         let of_part = self.reserved[account.part as usize];
-        if let Some(owner) = account.owner {
+        if let Some(owner) = account.limited_owner() {
             let owners = &self.owners[account.part as usize];
             return requested <= self.share_max(account) && owners.allow(owner, reserved, requested, of_part);
         }
@@ -241,8 +246,8 @@ impl Pool {
         fits
     }
 
-    /// Resizes `account` to `requested` bytes if there is room. Otherwise evicts the largest query, unless the request
-    /// can wait. Other queries continue in the remaining memory until the evicted one is dropped.
+    /// Resizes `account` to `requested` bytes if there is room. Otherwise evicts a query, unless the request can
+    /// wait. Other queries continue in the remaining memory until the evicted one is dropped.
     pub(crate) fn take(&mut self, account: &Account, requested: u64) -> Result<(), Shortage> {
         if self.take_if_free(account, requested) {
             return Ok(());
@@ -265,9 +270,13 @@ impl Pool {
         let before = account.reserved.load(Relaxed);
         self.set(account, requested);
         self.evict_largest();
+        // One query of 40 MB may need the memory of eight queries of 5 MB.
+        while !account.is_ended() && self.total() - self.evicted_bytes(|_| true) > self.max && self.evict_largest() {}
+        // The query does not fail because another owner is slow to release memory, as far as the limit allows.
+        let tolerated = self.evicted_bytes(|other| other.owner != account.owner).min((self.limit - self.max) / 2);
         let shortage = match account.is_ended() {
             true => self.largest(account),
-            false if self.total() > self.max => self.full(account),
+            false if self.total() - tolerated > self.max => self.full(account),
             false => return Ok(()),
         };
         self.set(account, before);
@@ -284,28 +293,38 @@ impl Pool {
         self.wake_waiters();
     }
 
-    /// Evicts the largest query if too much memory is in use.
+    /// Evicts a query if too much memory is in use.
     pub(crate) fn evict_if_full(&mut self) {
         if self.total() > self.large_share_max() {
             self.evict_largest();
         }
     }
 
-    /// Evicts the largest query, unless an evicted one still holds memory and there is room until it is dropped.
-    fn evict_largest(&mut self) {
-        let reserved = |query: &Query| query.account.reserved.load(Relaxed);
-        let is_ended = |query: &Query| query.account.is_ended();
-        if self.total() <= self.max && self.queries.values().any(|query| is_ended(query) && reserved(query) > 0) {
-            return;
+    /// Bytes that evicted queries still hold, of those for which `counts` is true.
+    fn evicted_bytes(&self, counts: impl Fn(&Account) -> bool) -> u64 {
+        let accounts = self.queries.values().map(|query| &query.account);
+        accounts.filter(|it| it.is_ended() && counts(it)).map(|it| it.reserved.load(Relaxed)).sum()
+    }
+
+    /// Evicts the largest query of the owner that holds the most, unless an evicted query still holds memory and there
+    /// is room until it is dropped. Returns whether it has evicted one.
+    fn evict_largest(&mut self) -> bool {
+        if self.total() <= self.max && self.evicted_bytes(|_| true) > 0 {
+            return false;
         }
-        let alive = self.queries.values_mut().filter(|query| !is_ended(query));
-        let Some(largest) = alive.max_by_key(|query| reserved(query)).filter(|query| reserved(query) > SMALL_BYTES)
-        else {
-            return;
-        };
-        largest.account.ended_with.store(reserved(largest), Relaxed);
+        let owners = &self.owners[Part::Queries as usize];
+        let candidates = self.queries.values_mut().filter_map(|query| {
+            let reserved = query.account.reserved.load(Relaxed);
+            let of_owner = query.account.owner.map_or(reserved, |owner| owners.held_by(owner));
+            // Small queries are spared, unless their owner holds more than the eighth that is kept for them.
+            let is_spared = reserved <= SMALL_BYTES && of_owner <= SMALL_BYTES.max(self.max / 8);
+            (reserved > 0 && !is_spared && !query.account.is_ended()).then_some(((of_owner, reserved), query))
+        });
+        let Some(((_, reserved), largest)) = candidates.max_by_key(|(rank, _)| *rank) else { return false };
+        largest.account.ended_with.store(reserved, Relaxed);
         self.to_wake.extend(largest.waker.take());
         self.queries_ended += 1;
+        true
     }
 
     /// Exempts the query of `account` from eviction.

@@ -84,7 +84,7 @@ impl Share {
         poll_fn(|context| self.pool.with(|pool| check(pool, context.waker()))).await
     }
 
-    /// Exempts a query's share from eviction, because its response is being sent.
+    /// Exempts a query's share from eviction, because its memory cannot be released early.
     pub fn settle(&self) {
         self.pool.with(|pool| pool.settle(&self.account));
     }

@@ -5,10 +5,11 @@ use crate::Part;
 /// No room for a share. The text names the limit and its setting.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Shortage {
-    /// The query was evicted because it was the largest when memory ran out.
+    /// The query was evicted when memory ran out, as the largest of the owner that held the most.
     #[error(
-        "the query was ended because the process ran out of memory and it held the most, {}; ask for fewer or shorter \
-         lines, a shorter time range or fewer series, try again later, or raise common.memory_limit ({})",
+        "the query was ended because the process ran out of memory, and among the queries of the tenant that used the \
+         most it held the most, {}; ask for fewer or shorter lines, a shorter time range or fewer series, try again \
+         later, or raise common.memory_limit ({})",
         megabytes(*reserved),
         megabytes(*limit)
     )]

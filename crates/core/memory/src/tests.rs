@@ -248,6 +248,70 @@ fn one_large_share_at_a_time_exceeds_its_part_and_keeps_nobody_out() {
     assert_eq!(large.hold(39 * MIB), Err(Shortage::TooLarge { max: memory.limit() / 2, limit: memory.limit() }));
 }
 
+fn query_of(memory: &Memory, owner: &str, bytes: u64) -> Share {
+    let share = memory.share_for(Part::Queries, Owner::named(owner));
+    share.hold(bytes).unwrap();
+    share
+}
+
+fn is_evicted(share: &Share) -> bool {
+    share.ended().now_or_never().is_some()
+}
+
+#[test]
+fn the_owner_that_holds_the_most_loses_as_many_queries_as_another_owner_needs() {
+    for each in [MIB / 2, MIB, 3 * MIB, 5 * MIB, 25 * MIB] {
+        for needed in [8 * MIB, 14 * MIB, 20 * MIB] {
+            let memory = memory();
+            let mut many: Vec<_> = (0..50 * MIB / each).map(|_| query_of(&memory, "a", each)).collect();
+            let other = query_of(&memory, "b", needed);
+            assert!(many.iter().any(is_evicted), "{each} {needed}");
+            while many.iter().any(is_evicted) {
+                many.retain(|share| !is_evicted(share));
+                memory.observe(0);
+            }
+            assert!(!is_evicted(&other), "{each} {needed}");
+            let held = memory.reserved(Part::Queries);
+            assert!(held <= 56 * MIB && held + each > 56 * MIB, "no more than needed: {each} {needed} {held}");
+        }
+    }
+}
+
+#[test]
+fn an_owner_pays_for_the_growth_of_its_own_queries() {
+    let memory = memory();
+    let other = query_of(&memory, "b", 20 * MIB);
+    let own = [8, 9, 8, 8].map(|size| query_of(&memory, "a", size * MIB));
+    assert!(matches!(own[0].hold(12 * MIB), Err(Shortage::Largest { .. })));
+    assert!(!is_evicted(&other) && memory.queries_ended() == 1);
+}
+
+#[test]
+fn an_owner_may_use_all_memory_that_nobody_else_needs() {
+    for sizes in [&[55][..], &[35, 20], &[5; 11]] {
+        let memory = memory();
+        let _queries: Vec<_> = sizes.iter().map(|size| query_of(&memory, "a", size * MIB)).collect();
+        assert_eq!(memory.queries_ended(), 0, "{sizes:?}");
+    }
+}
+
+#[test]
+fn a_few_small_queries_are_not_evicted() {
+    let memory = memory();
+    let _queries = [2, 2, 3].map(|size| query_of(&memory, "a", size * MIB));
+    memory.observe(60 * MIB);
+    let _another = query_of(&memory, "a", MIB / 2);
+    assert_eq!(memory.queries_ended(), 0);
+}
+
+#[test]
+fn evicted_queries_that_still_hold_memory_never_let_the_process_exceed_its_limit() {
+    let memory = memory();
+    let _many = [5; 11].map(|size| query_of(&memory, "a", size * MIB));
+    let other = memory.share_for(Part::Queries, Owner::named("b"));
+    assert!(matches!(other.hold(25 * MIB), Err(Shortage::Full { .. })));
+}
+
 #[test]
 fn optional_memory_evicts_no_query() {
     let memory = memory();

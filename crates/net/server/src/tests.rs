@@ -1,6 +1,7 @@
 //! Tests against an in-process server on loopback.
 
 mod limits;
+mod results;
 mod tls;
 
 use std::{sync::Arc, time::Duration};

@@ -13,6 +13,7 @@ mod lookahead;
 mod process;
 mod scheduler;
 mod usage;
+mod worker_messages;
 
 use std::pin::Pin;
 

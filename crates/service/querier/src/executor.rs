@@ -8,7 +8,7 @@ use std::{
 use parking_lot::Mutex;
 use skald_limits::Limits;
 use skald_logql::Budget;
-use skald_memory::{Memory, Part};
+use skald_memory::{Memory, Owner, Part};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::Retention;
 use skald_ring::HealthCheck;
@@ -205,21 +205,21 @@ impl Executor {
     fn attempt(&self, tenant: &TenantId, cost: &Arc<TaskCost>, mut storage: Storage) -> Result<Arc<Attempt>, Failure> {
         let limits = self.cluster.limits.for_tenant(tenant);
         storage.retention = self.retention(tenant, &limits)?;
-        let budget = self.budget_below([limits.max_query_memory.bytes(), cost.memory_max]);
+        let budget = self.budget_below(tenant, [limits.max_query_memory.bytes(), cost.memory_max]);
         let now = Timestamp(self.cluster.clock.now_ns());
         let workers = self.workers.for_jobs(cost.jobs.clone());
         Ok(Attempt::new(tenant.clone(), limits, cost.clone(), budget, now, workers, storage))
     }
 
-    /// Returns the memory budget for one task under `limits`.
-    pub(crate) fn budget(&self, limits: &Limits) -> Budget {
-        self.budget_below([limits.max_query_memory.bytes()])
+    /// Returns the memory budget for one task of `tenant` under `limits`.
+    pub(crate) fn budget(&self, tenant: &TenantId, limits: &Limits) -> Budget {
+        self.budget_below(tenant, [limits.max_query_memory.bytes()])
     }
 
     /// Returns a budget within all `limits`, of which 0 is none.
-    fn budget_below(&self, limits: impl IntoIterator<Item = u64>) -> Budget {
+    fn budget_below(&self, tenant: &TenantId, limits: impl IntoIterator<Item = u64>) -> Budget {
         let memory_max = limits.into_iter().filter(|&limit| limit > 0).min().unwrap_or(u64::MAX);
-        Budget::within(self.memory.share(Part::Queries), memory_max)
+        Budget::within(self.memory.share_for(Part::Queries, Owner::named(tenant)), memory_max)
     }
 
     /// Returns the tenant's retention rules for `limits`.

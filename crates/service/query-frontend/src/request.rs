@@ -15,7 +15,7 @@ mod tenant_label;
 mod ticket;
 
 pub(crate) use caller::Caller;
-pub(crate) use context::{Purpose, ReadStateSink, RequestContext};
+pub(crate) use context::{Purpose, ReadStateSink, RequestContext, tenant_budget};
 pub(crate) use metadata_bounds::MetadataBounds;
 pub(crate) use omissions::Omissions;
 pub(crate) use params::{

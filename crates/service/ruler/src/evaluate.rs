@@ -7,7 +7,7 @@ use std::{
 
 use futures::{StreamExt, stream};
 use skald_logql::Budget;
-use skald_memory::Part;
+use skald_memory::{Owner, Part};
 use skald_rules::{
     AlertSample, Evaluation, LineQuery, LineResults, LogLine, RuleResult, TEMPLATE_ERROR, TEMPLATE_QUERIES_MAX,
     latest_lines, log_line,
@@ -45,7 +45,7 @@ impl Group {
         let limits = shared.limits.for_tenant(&self.key.tenant);
         let offset = self.definition.query_offset.unwrap_or(limits.ruler_evaluation_delay_duration);
         let rule = &self.definition.rules[evaluation.rule];
-        let budget = Budget::within(shared.memory.share(Part::Queries), u64::MAX);
+        let budget = Budget::within(shared.memory.share_for(Part::Queries, Owner::named(&self.key.tenant)), u64::MAX);
         let warning = OnceLock::new();
         let query = Query {
             tenant: &self.key.tenant,

@@ -19,8 +19,8 @@ pub struct CommonConfig {
     /// `memberlist.join_members` nor a ring store is set.
     pub replication_factor: u32,
     /// Default `0`. The process may use this much [memory](memory.md), at least `128MB`. `0` uses the limit of the
-    /// container or machine. When memory runs short, pushes wait and the largest query is cancelled, to avoid an OOM
-    /// kill.
+    /// container or machine. When memory runs short, pushes wait and the tenant that holds the most loses a query,
+    /// to avoid an OOM kill.
     pub memory_limit: ByteSize,
     /// Default empty. Other processes reach this one at this IP address, for gRPC and gossip. If empty, it is detected
     /// from the network interfaces. A process without peers ignores a host name, and a member of a cluster refuses it.

@@ -1,6 +1,7 @@
 //! Reserves memory for request bodies before their handlers get them, and names the owner of each connection.
 //!
-//! Pushes make their own reservations, because they can wait for memory. All other requests are refused at once.
+//! Pushes and the results of queriers have their own reservations, because they can wait for memory. All other requests are
+//! refused at once.
 
 use std::{
     net::SocketAddr,
@@ -26,6 +27,9 @@ use crate::{
     auth::{Grant, TenantPolicy},
     port::{Connection, Cost, Messages},
 };
+
+/// The call in which a querier sends all its results. A shortage must fail one result, and not the call.
+const WORK_PATH: &str = "/skald.v1.QueryScheduler/Work";
 
 /// State of the middleware for [`external`] clients.
 #[derive(Clone)]
@@ -73,11 +77,15 @@ pub(crate) async fn external(State(state): State<BodyMemory>, request: Request, 
 
 /// Middleware for gRPC calls between processes. They have no login, so their owner is the caller's address and the
 /// service.
-pub(crate) async fn internal(State(memory): State<Memory>, request: Request, next: Next) -> Response {
+pub(crate) async fn internal(State(memory): State<Memory>, mut request: Request, next: Next) -> Response {
     let Some(service) = request.extensions().get::<MatchedPath>() else { return next.run(request).await };
     let caller = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip());
     let owner = Owner::named((caller, service.as_str()));
     set_owner(&request, owner);
+    if request.uri().path().ends_with(WORK_PATH) {
+        request.extensions_mut().insert(memory);
+        return next.run(request).await;
+    }
     let request = Reservation::new(&memory, owner).cover(request, Cost::Grpc(Messages::default()));
     next.run(request).await
 }

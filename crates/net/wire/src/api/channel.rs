@@ -2,8 +2,10 @@
 
 use std::task::{Context, Poll};
 
-use http_body_util::BodyExt;
+use futures::StreamExt;
+use http_body_util::{BodyExt, BodyStream, StreamBody};
 use prometheus_client::metrics::counter::Counter;
+use skald_memory::{Memory, Owner, Part};
 use skald_ring::{ADDRESSED_PREFIX, Callee, INCARNATION_HEADER};
 use tonic::{
     Status,
@@ -17,12 +19,16 @@ use tonic::{
 
 use super::lookahead::Lookahead;
 
+/// A response up to this size reserves no memory while it arrives, so that a shortage fails no probe.
+const UNRESERVED_BYTES: u64 = 1 << 20;
+
 /// A channel whose calls name one process, and fail as unavailable if another one answers.
 #[derive(Clone, Debug)]
 pub struct PeerChannel {
     channel: Channel,
     callee: Option<Callee>,
     traffic: Option<Traffic>,
+    memory: Option<Memory>,
 }
 
 /// Counters for the bytes of messages.
@@ -37,7 +43,7 @@ pub struct Traffic {
 impl PeerChannel {
     /// A channel to `callee`.
     pub const fn new(channel: Channel, callee: Callee) -> Self {
-        Self { channel, callee: Some(callee), traffic: None }
+        Self { channel, callee: Some(callee), traffic: None, memory: None }
     }
 
     /// Counts the channel's messages in `traffic`.
@@ -45,9 +51,14 @@ impl PeerChannel {
         Self { traffic: Some(traffic), ..self }
     }
 
+    /// Charges the results of queries to their tenants in `memory` while they arrive.
+    pub fn within(self, memory: Memory) -> Self {
+        Self { memory: Some(memory), ..self }
+    }
+
     /// A channel to whichever process has the address.
-    pub(super) const fn to_anyone(channel: Channel) -> Self {
-        Self { channel, callee: None, traffic: None }
+    pub const fn to_anyone(channel: Channel) -> Self {
+        Self { channel, callee: None, traffic: None, memory: None }
     }
 }
 
@@ -63,6 +74,7 @@ impl Service<Request<Body>> for PeerChannel {
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         let callee = self.callee;
         let traffic = self.traffic.clone();
+        let payer = request.extensions().get::<Owner>().and_then(|owner| Some((self.memory.clone()?, *owner)));
         if let Some(traffic) = &traffic {
             request = request.map(|body| counted(body, traffic.sent.clone()));
         }
@@ -70,10 +82,13 @@ impl Service<Request<Body>> for PeerChannel {
         let addressed = callee.map_or(Ok(()), |callee| address(&mut request, &callee));
         let call = addressed.map(|()| self.channel.call(request));
         Box::pin(async move {
-            let response = call?.await?;
+            let mut response = call?.await?;
             let author = response.headers().get(INCARNATION_HEADER).and_then(|value| value.to_str().ok());
             if callee.is_some_and(|callee| !callee.is_author(author)) {
                 return Err(Status::unavailable("another process answers at its address").into());
+            }
+            if let Some((memory, owner)) = payer {
+                response = response.map(|body| charged(body, memory, owner));
             }
             Ok(match traffic {
                 Some(traffic) => response.map(|body| counted(body, traffic.received)),
@@ -81,6 +96,28 @@ impl Service<Request<Body>> for PeerChannel {
             })
         })
     }
+}
+
+/// Returns a unary call whose response is part of a query of `tenant`. See [`PeerChannel::within`].
+pub(super) fn for_tenant<T>(message: T, tenant: impl FnOnce(&T) -> &String) -> tonic::Request<T> {
+    let owner = Owner::named(tenant(&message));
+    let mut request = tonic::Request::new(message);
+    request.extensions_mut().insert(owner);
+    request
+}
+
+/// Charges `body` to `owner` until it is dropped. A shortage fails only this call, and not as a fault of the peer.
+fn charged(body: Body, memory: Memory, owner: Owner) -> Body {
+    let (mut share, mut received) = (None, 0);
+    Body::new(StreamBody::new(BodyStream::new(body).map(move |frame| {
+        let frame = frame?;
+        received += frame.data_ref().map_or(0, |data| data.len() as u64);
+        if received > UNRESERVED_BYTES {
+            let share = share.get_or_insert_with(|| memory.share_for(Part::Queries, owner));
+            share.hold(received).map_err(|shortage| Status::resource_exhausted(shortage.to_string()))?;
+        }
+        Ok::<_, Status>(frame)
+    })))
 }
 
 fn counted(body: Body, bytes: Counter) -> Body {

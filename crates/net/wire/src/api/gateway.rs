@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use tonic::{Request, Response, Status};
 
-use super::{Outgoing, OutgoingChannel, PeerChannel};
+use super::{Outgoing, OutgoingChannel, PeerChannel, channel::for_tenant};
 use crate::{
     MESSAGE_BYTES_MAX, RpcError,
     pb::{self, index_gateway_client, index_gateway_server},
@@ -39,6 +39,7 @@ impl GatewayGrpc {
 #[async_trait]
 impl GatewayApi for GatewayGrpc {
     async fn view(&self, request: pb::ViewRequest) -> Result<pb::ViewResponse, RpcError> {
+        let request = for_tenant(request, |request| &request.tenant);
         Ok(self.0.clone().view(request).await?.into_inner())
     }
 

@@ -1,18 +1,31 @@
 //! The query scheduler's contract, see `proto/query.proto`.
 
 use std::{
+    convert::Infallible,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
 };
 
 use async_trait::async_trait;
-use futures::{Stream, StreamExt};
+use futures::{Stream, StreamExt, TryStreamExt};
+use parking_lot::Mutex;
 use prost::Message;
+use skald_memory::Memory;
 use skald_model::ErrorCode;
-use tonic::{Request, Response, Status, Streaming, transport::Channel};
+use tokio::sync::Semaphore;
+use tonic::{
+    Request, Response, Status, Streaming, body::Body, codegen::http, server::NamedService, service::LayerExt,
+    transport::Channel,
+};
+use tower::{Service, util::MapRequestLayer};
 
-use super::{Outgoing, OutgoingChannel, PeerChannel, RpcStream, unchanged};
+use super::{
+    Outgoing, OutgoingChannel, PeerChannel, RpcStream,
+    channel::for_tenant,
+    unchanged,
+    worker_messages::{RunningTasks, WAITING_MAX, WorkerMessages},
+};
 use crate::{
     MESSAGE_BYTES_MAX, RpcError,
     pb::{self, query_scheduler_client, query_scheduler_server},
@@ -49,6 +62,7 @@ impl SchedulerGrpc {
 #[async_trait]
 impl SchedulerApi for SchedulerGrpc {
     async fn execute(&self, request: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError> {
+        let request = for_tenant(request, |request| &request.tenant);
         Ok(self.0.clone().execute(request).await?.into_inner())
     }
 
@@ -85,28 +99,52 @@ fn within_limit(mut message: pb::WorkerMessage) -> pb::WorkerMessage {
     message
 }
 
-/// Serves `api` over gRPC.
+/// Serves `api` over gRPC. The results of queriers take their memory from the [`Memory`] among the extensions of the call.
 pub fn scheduler_server(
     api: Arc<dyn SchedulerApi>,
-) -> query_scheduler_server::QuerySchedulerServer<impl query_scheduler_server::QueryScheduler> {
-    query_scheduler_server::QuerySchedulerServer::new(Adapter(api))
+) -> impl Service<http::Request<Body>, Response = http::Response<Body>, Error = Infallible, Future: Send>
++ NamedService
++ Clone {
+    let adapter = Adapter { api, waiting: Arc::new(Semaphore::new(WAITING_MAX)) };
+    let server = query_scheduler_server::QuerySchedulerServer::new(adapter)
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
-        .max_encoding_message_size(MESSAGE_BYTES_MAX)
+        .max_encoding_message_size(MESSAGE_BYTES_MAX);
+    MapRequestLayer::new(set_work_body_aside).named_layer(server)
 }
 
-struct Adapter(Arc<dyn SchedulerApi>);
+/// The body of a call of `Work`, as an extension of the call.
+#[derive(Clone)]
+struct WorkBody(Arc<Mutex<Body>>);
+
+/// Keeps a querier's stream from tonic, which can neither delay a message nor skip one.
+fn set_work_body_aside(mut request: http::Request<Body>) -> http::Request<Body> {
+    if request.uri().path().ends_with("/Work") {
+        let body = std::mem::take(request.body_mut());
+        request.extensions_mut().insert(WorkBody(Arc::new(Mutex::new(body))));
+    }
+    request
+}
+
+struct Adapter {
+    api: Arc<dyn SchedulerApi>,
+    /// A permit for each result that waits for memory.
+    waiting: Arc<Semaphore>,
+}
 
 #[async_trait]
 impl query_scheduler_server::QueryScheduler for Adapter {
     type WorkStream = Pin<Box<dyn Stream<Item = Result<pb::SchedulerMessage, Status>> + Send>>;
 
     async fn execute(&self, request: Request<pb::ExecuteRequest>) -> Result<Response<pb::TaskOutcome>, Status> {
-        Ok(Response::new(self.0.execute(request.into_inner()).await?))
+        Ok(Response::new(self.api.execute(request.into_inner()).await?))
     }
 
     async fn work(&self, request: Request<Streaming<pb::WorkerMessage>>) -> Result<Response<Self::WorkStream>, Status> {
-        let messages = request.into_inner().map(|m| m.map_err(RpcError::from)).boxed();
-        let stream = self.0.work(messages).await?;
+        let body = request.extensions().get::<WorkBody>().map(|body| std::mem::take(&mut *body.0.lock()));
+        let memory = request.extensions().get::<Memory>().cloned().unwrap_or_else(Memory::unlimited);
+        let tasks = RunningTasks::default();
+        let messages = WorkerMessages::new(body.unwrap_or_default(), memory, tasks.clone(), self.waiting.clone());
+        let stream = self.api.work(messages.into_stream()).await?.inspect_ok(move |message| tasks.note(message));
         Ok(Response::new(stream.map(|m| m.map_err(Status::from)).boxed()))
     }
 }

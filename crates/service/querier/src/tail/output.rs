@@ -102,7 +102,7 @@ impl<'a> Output<'a> {
 
     /// Sends the lines with which the tail begins.
     pub(super) async fn replay(&mut self, entries: LogEntries, after: Outstanding) -> Result<(), Failure> {
-        let budget = self.hub.executor.budget(&self.limits());
+        let budget = self.hub.executor.budget(&self.tenant, &self.limits());
         budget.charge(entries.bytes())?;
         let job = self.hub.executor.compute(move |_, _| {
             let hashes: HashSet<u64> = entries.iter().map(line_hash).collect();
@@ -131,7 +131,7 @@ impl<'a> Output<'a> {
         let limits = self.limits();
         let lookback = limits.max_query_lookback;
         let start = if lookback.is_zero() { Timestamp::MIN } else { now.earlier_by(lookback.duration()) };
-        let budget = self.hub.executor.budget(&limits);
+        let budget = self.hub.executor.budget(&self.tenant, &limits);
         let row_bytes: usize = parts.iter().map(Rows::heap_bytes).sum();
         let keep = if self.memory.hold_optional(BATCH_BYTES) { SEEN_ROWS } else { SEEN_ROWS / SHORTAGE_FACTOR };
         self.require(ROW_COPIES * row_bytes).await?;

@@ -18,7 +18,7 @@ use skald_access::{Bound, User};
 use skald_config::LimitsHandle;
 use skald_http_formats::{NO_OPTIMIZATIONS, WARNING, params::Params};
 use skald_logql::{Budget, Optimizations};
-use skald_memory::{Memory, Part, Shortage};
+use skald_memory::{Memory, Part};
 use skald_model::{TenantId, Timestamp};
 use skald_runtime::{Clock, spawn_roaming};
 use skald_server::{
@@ -32,14 +32,16 @@ use super::{
     query_log::QueryLine,
     response::tenant_limits_body,
     running::{Listed, Running},
-    sending::ResponseBody,
+    sending::{ResponseBody, out_of_memory},
 };
 use crate::{
     engine::Engine,
     error::QueryError,
     explore::{RefusalsRequest, UsageRequest, report_refusals, report_usage_of_tenants, usage_body},
     metric_query::largest,
-    request::{Caller, InstantRequest, MetadataBounds, Omissions, RequestContext, Scope, Ticket, time_range},
+    request::{
+        Caller, InstantRequest, MetadataBounds, Omissions, RequestContext, Scope, Ticket, tenant_budget, time_range,
+    },
 };
 
 /// Value of `Retry-After` in an overload: time for some of the running queries to end.
@@ -172,7 +174,7 @@ async fn serve_inner(
     let query_timeout = limits.query_timeout;
     let timeout = query_timeout.duration();
     let parallelism = limits.max_query_parallelism.max(1) as usize;
-    let memory = Budget::within(shared.memory.share(Part::Queries), u64::MAX);
+    let memory = tenant_budget(&shared.memory, &scope, u64::MAX);
     let cache_control = parts.headers.get(header::CACHE_CONTROL).and_then(|v| v.to_str().ok()).unwrap_or("");
     let now_ns = shared.clock.now_ns();
     let misread_time = skald_http_formats::params::misread_time(&params, now_ns);
@@ -287,14 +289,6 @@ impl Drop for Active {
         for source in self.scope.sources() {
             self.shared.engine.dispatcher.metrics.ended(&source.tenant, &source.bytes_read);
         }
-    }
-}
-
-/// Waits until the request is evicted because the process is out of memory.
-async fn out_of_memory(memory: &Budget) -> Shortage {
-    match memory.share() {
-        Some(share) => share.ended().await,
-        None => std::future::pending().await,
     }
 }
 

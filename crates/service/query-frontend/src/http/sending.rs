@@ -4,8 +4,9 @@ use std::{io, pin::pin, time::Duration};
 
 use axum::{body::Body, http::StatusCode};
 use bytes::Bytes;
-use futures::{StreamExt, stream};
+use futures::{FutureExt, StreamExt, stream};
 use skald_logql::Budget;
+use skald_memory::Shortage;
 use skald_server::{AuditLine, Workers, query_text};
 use tokio::sync::mpsc;
 
@@ -18,6 +19,13 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The same for an export, whose client may store the lines as it goes.
 const EXPORT_WRITE_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// Time for which a client may stall a response that has been evicted. A client that reads gets the whole response.
+const EVICTED_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A longer body is sent in pieces. The server cannot release a body that it has taken, even if the client stalls.
+const WHOLE_BYTES_MAX: usize = 1 << 20;
+const PIECE_BYTES: usize = 256 << 10;
 
 /// Number of pieces encoded ahead of the client.
 const PIECES_AHEAD: usize = 1;
@@ -47,19 +55,34 @@ impl ResponseBody {
         interrupted: impl Future<Output = QueryError> + Send + 'static,
         audit: Option<AuditLine>,
     ) -> Body {
-        if let Some(share) = memory.share() {
-            share.settle();
+        if let (Self::Whole(bytes), Some(share)) = (&self, memory.share()) {
+            share.force_hold(bytes.len() as u64);
         }
         match self {
+            Self::Whole(bytes) if bytes.len() > WHOLE_BYTES_MAX => {
+                let first = bytes[..PIECE_BYTES].to_vec();
+                let starts = (PIECE_BYTES..bytes.len()).step_by(PIECE_BYTES);
+                let rest = starts.map(move |start| bytes[start..bytes.len().min(start + PIECE_BYTES)].to_vec());
+                in_pieces(first, rest, memory, workers.clone())
+            }
             Self::Whole(bytes) => {
-                if let Some(share) = memory.share() {
-                    share.force_hold(bytes.len() as u64);
-                }
+                memory.share().inspect(|share| share.settle());
                 Body::from(Bytes::from_owner(ChargedBytes(bytes, memory)))
             }
             Self::Lines(first, rest) => in_pieces(first, rest, memory, workers.clone()),
-            Self::Export(first, rest) => exporting(first, rest, interrupted, audit),
+            Self::Export(first, rest) => {
+                memory.share().inspect(|share| share.settle());
+                exporting(first, rest, interrupted, audit)
+            }
         }
+    }
+}
+
+/// Waits until the request is evicted because the process is out of memory.
+pub(super) async fn out_of_memory(memory: &Budget) -> Shortage {
+    match memory.share() {
+        Some(share) => share.ended().await,
+        None => std::future::pending().await,
     }
 }
 
@@ -74,12 +97,28 @@ impl AsRef<[u8]> for ChargedBytes {
 
 /// Encodes and sends the body piece by piece. If the client disconnects or stalls, the body is aborted, so that the
 /// client cannot mistake it for a complete one.
-fn in_pieces(first: Vec<u8>, mut rest: Box<StreamsBody>, memory: Budget, workers: Workers) -> Body {
+fn in_pieces(
+    first: Vec<u8>,
+    mut rest: impl Iterator<Item = Vec<u8>> + Send + 'static,
+    memory: Budget,
+    workers: Workers,
+) -> Body {
     let (sender, pieces) = mpsc::channel::<Option<Vec<u8>>>(PIECES_AHEAD);
     tokio::spawn(async move {
-        let _memory = memory;
         let mut piece = Some(first);
-        while let Ok(Ok(permit)) = tokio::time::timeout(WRITE_TIMEOUT, sender.reserve()).await {
+        loop {
+            let permit = tokio::select! {
+                biased;
+                permit = sender.reserve() => permit.ok(),
+                () = stalled(&memory) => None,
+            };
+            let Some(permit) = permit else { return };
+            // The client is reading, so the process must not wait for this memory, and evicts another query.
+            if let Some(share) = memory.share()
+                && share.ended().now_or_never().is_some()
+            {
+                share.settle();
+            }
             let is_end = piece.is_none();
             permit.send(piece);
             if is_end {
@@ -91,6 +130,13 @@ fn in_pieces(first: Vec<u8>, mut rest: Box<StreamsBody>, memory: Budget, workers
         }
     });
     body_of(pieces)
+}
+
+/// Waits for as long as a client may stall a response that is charged to `memory`.
+async fn stalled(memory: &Budget) {
+    tokio::time::sleep(EVICTED_WRITE_TIMEOUT).await;
+    // The client has run out of time with either result.
+    let _ = tokio::time::timeout(WRITE_TIMEOUT.saturating_sub(EVICTED_WRITE_TIMEOUT), out_of_memory(memory)).await;
 }
 
 /// Sends an export. After an error it sends the cause as the last line, and aborts the body.
@@ -159,10 +205,46 @@ fn body_of(pieces: mpsc::Receiver<Option<Vec<u8>>>) -> Body {
 
 #[cfg(test)]
 mod tests {
+    use skald_memory::{Memory, Owner, Part};
     use skald_model::Direction;
 
     use super::*;
     use crate::{merge::Stats, tests::answer};
+
+    /// Returns the body of a response that takes 6 MiB of `memory`.
+    fn large_response(memory: &Memory, has_lines: bool) -> axum::body::BodyDataStream {
+        let budget = Budget::within(memory.share_for(Part::Queries, Owner::named("a")), u64::MAX);
+        budget.charge(6 << 20).unwrap();
+        let line = "x".repeat(1 << 20);
+        let body = if has_lines {
+            let rows: Vec<(&str, i64, &str, &[_])> = (0..6).map(|t| ("x", t, line.as_str(), &[] as &[_])).collect();
+            let parts = vec![answer("{app=\"x\"}", Direction::Forward, &rows)];
+            let mut rest = Box::new(StreamsBody::new(parts, Direction::Forward, false, Stats::default()));
+            ResponseBody::Lines(rest.next().unwrap(), rest)
+        } else {
+            ResponseBody::Whole((line.repeat(6) + "}}\n").into())
+        };
+        body.into_body(budget, &Workers::for_each_core(), std::future::pending(), None).into_data_stream()
+    }
+
+    #[tokio::test]
+    async fn an_evicted_response_is_aborted_only_if_its_client_stalls() {
+        for (has_lines, stalls) in [(true, true), (true, false), (false, true), (false, false)] {
+            let (memory, began) = (Memory::new(12 << 20), std::time::Instant::now());
+            let body = large_response(&memory, has_lines);
+            let other = memory.share_for(Part::Queries, Owner::named("b"));
+            assert_eq!((other.hold(9 << 19), memory.queries_ended()), (Ok(()), 1));
+            if stalls {
+                // This has room only once the response is gone.
+                memory.share(Part::Folds).wait_for(3 << 20).await;
+                assert!(began.elapsed() < WRITE_TIMEOUT);
+            }
+            let pieces: Result<Vec<_>, _> = body.collect::<Vec<_>>().await.into_iter().collect();
+            let text = pieces.map(|pieces| pieces.concat()).ok();
+            let is_whole = text.map(|text| text.len() > 6 << 20 && text.ends_with(b"}}\n"));
+            assert_eq!(is_whole, (!stalls).then_some(true), "{has_lines} {stalls}");
+        }
+    }
 
     #[tokio::test]
     async fn long_body_can_be_polled_after_its_end() {

@@ -22,9 +22,7 @@ use std::{
 };
 
 use skald_limits::ByteSize;
-use skald_logql::Budget;
 use skald_logql_engine::LogEntries;
-use skald_memory::Part;
 use skald_model::TimeSet;
 
 pub(crate) use format::Format;
@@ -36,7 +34,7 @@ use super::{
 use crate::{
     dispatch::{Dispatcher, check_size},
     error::QueryError,
-    request::{RangeRequest, RequestContext, inspect},
+    request::{RangeRequest, RequestContext, inspect, tenant_budget},
 };
 use sizing::{SAMPLE_LINES, Sizing};
 use unsent::Unsent;
@@ -114,7 +112,7 @@ impl Export {
         let bytes_max = (!is_ranked && part.limit > SAMPLE_LINES).then_some(EXCESS_MAX * page_bytes);
         let request = RequestContext {
             deadline: Instant::now() + timeout.duration(),
-            memory: Budget::within(memory.share(Part::Queries), bytes_max.unwrap_or(u64::MAX)),
+            memory: tenant_budget(memory, &self.request.scope, bytes_max.unwrap_or(u64::MAX)),
             task_memory_max: bytes_max.unwrap_or(0),
             ..self.request.clone()
         };

@@ -12,7 +12,7 @@ use std::{
 use parking_lot::Mutex;
 use skald_limits::Limits;
 use skald_logql::{Budget, Optimizations};
-use skald_memory::{Memory, Part};
+use skald_memory::{Memory, Owner, Part};
 use skald_model::{ErrorCode, TenantId, TimeRange};
 use skald_wire::pb;
 use tokio::sync::Semaphore;
@@ -38,6 +38,12 @@ pub(crate) trait ReadStateSink: Send {
 
 /// An attempt that may be given up takes at most one in this many bytes of the process's memory.
 const ATTEMPT_MEMORY_DIVISOR: u64 = 16;
+
+/// Returns a budget of `bytes_max` in the process's `memory`. The first tenant of `scope` owns it, as it owns the request's
+/// body: otherwise each combination of tenants would count as a tenant of its own.
+pub(crate) fn tenant_budget(memory: &Memory, scope: &Scope, bytes_max: u64) -> Budget {
+    Budget::within(memory.share_for(Part::Queries, Owner::named(&scope.sources()[0].tenant)), bytes_max)
+}
 
 /// State shared by all tasks of one request.
 #[derive(Clone)]
@@ -96,7 +102,7 @@ impl RequestContext {
     /// a small process, and do not use up the request's budget.
     pub(crate) fn with_own_memory(&self, bytes_max: u64) -> Self {
         let bytes_max = bytes_max.min(self.process_memory.limit() / ATTEMPT_MEMORY_DIVISOR);
-        let memory = Budget::within(self.process_memory.share(Part::Queries), bytes_max);
+        let memory = tenant_budget(&self.process_memory, &self.scope, bytes_max);
         Self { memory, task_memory_max: bytes_max, ..self.clone() }
     }
 

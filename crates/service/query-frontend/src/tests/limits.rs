@@ -63,6 +63,28 @@ async fn copies_count_neither_in_statistics_nor_against_the_limit() {
 }
 
 #[tokio::test]
+async fn the_tenant_with_the_most_unread_responses_pays_for_a_shortage() {
+    let line = "x".repeat(2 << 20);
+    let rows: Vec<_> = (1..=3).rev().map(|time| ("x", time, line.as_str(), &[] as &[_])).collect();
+    let entries = answer("{app=\"x\"}", Direction::Backward, &rows).encode();
+    let world = World::new(Limits::default(), move |_| {
+        Ok(Outcome::Log(pb::LogOutcome { entries: entries.clone().into(), next_hash: None }))
+    });
+    let mut unread = Vec::new();
+    for _ in 0..3 {
+        let request = Request::get("/loki/api/v1/query_range?query={app=%22x%22}&start=0&end=9");
+        let request = request.header("x-scope-orgid", "t").body(Body::empty()).unwrap();
+        unread.push(world.frontend.router().oneshot(request).await.unwrap());
+    }
+    let held = world.memory.reserved(Part::Queries);
+    // The largest query of all, but of the tenant that holds less.
+    let other = world.memory.share_for(Part::Queries, skald_memory::Owner::named("other"));
+    other.hold(held * 2 / 3).unwrap();
+    world.memory.share(Part::Folds).force_hold(world.memory.free() + (1 << 20));
+    assert_eq!((world.memory.queries_ended(), other.hold(held * 2 / 3)), (1, Ok(())));
+}
+
+#[tokio::test]
 async fn response_is_charged_until_sent_and_can_be_evicted() {
     let line = "x".repeat(6 << 20);
     let rows = [("x", 1, line.as_str(), &[] as &[_])];
