@@ -261,7 +261,7 @@ fn is_evicted(share: &Share) -> bool {
 #[test]
 fn the_owner_that_holds_the_most_loses_as_many_queries_as_another_owner_needs() {
     for each in [MIB / 2, MIB, 3 * MIB, 5 * MIB, 25 * MIB] {
-        for needed in [8 * MIB, 14 * MIB, 20 * MIB] {
+        for needed in [9 * MIB, 14 * MIB, 20 * MIB] {
             let memory = memory();
             let mut many: Vec<_> = (0..50 * MIB / each).map(|_| query_of(&memory, "a", each)).collect();
             let other = query_of(&memory, "b", needed);
