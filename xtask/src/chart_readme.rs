@@ -71,7 +71,9 @@ fn rows(values: &str) -> Vec<Row> {
         let indent = line.len() - text.len();
         if let Some(begin) = text.strip_prefix("# -- ") {
             description = begin.to_owned();
-        } else if let Some(more) = text.strip_prefix("# ").filter(|_| !description.is_empty()) {
+        } else if let Some(more) = text.strip_prefix("# ")
+            && !description.is_empty()
+        {
             description = format!("{description} {more}");
         } else if let Some(item) = text.strip_prefix("- ") {
             // List items form the default of the preceding key.
@@ -79,7 +81,9 @@ fn rows(values: &str) -> Vec<Row> {
                 let before = row.default.trim_end_matches(']').to_owned();
                 row.default = if before.is_empty() { format!("[{item}]") } else { format!("{before}, {item}]") };
             }
-        } else if let Some((name, value)) = text.split_once(':').filter(|_| !text.starts_with('#')) {
+        } else if let Some((name, value)) = text.split_once(':')
+            && !text.starts_with('#')
+        {
             blocks.retain(|(outer, _)| *outer < indent);
             blocks.push((indent, name));
             let key = blocks.iter().map(|(_, name)| *name).collect::<Vec<_>>().join(".");

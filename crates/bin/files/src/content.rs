@@ -178,7 +178,10 @@ impl Content<'_> {
             file.times = Some(Box::new(sample.times(self.options, file.is_verbatim)));
         }
         let ambiguous = file.times.as_ref().and_then(|times| times.ambiguous.clone()).map(Reason::AmbiguousDate);
-        if let Some(reason) = ambiguous.as_ref().filter(|_| file.is_verbatim && self.options.asks_for_times()) {
+        if let Some(reason) = ambiguous.as_ref()
+            && file.is_verbatim
+            && self.options.asks_for_times()
+        {
             anyhow::bail!("{reason}");
         }
         if let Some(reason) = ambiguous
@@ -218,7 +221,7 @@ impl Content<'_> {
 
     fn split(&self, file: LogFile, text: impl Read, charset: &Cell<Option<Charset>>, emit: Emit<'_>) -> Result<()> {
         let (format, is_pipe, path) = (file.format, file.modified.is_none(), file.path.clone());
-        let length = file.length.filter(|_| !matches!(format, Format::Json | Format::Journal));
+        let length = if matches!(format, Format::Json | Format::Journal) { None } else { file.length };
         emit(Event::Begin(file))?;
         let (mut reported, mut rest) = (None, Vec::new());
         let emit_chunk = &mut |chunk| {

@@ -117,7 +117,7 @@ pub struct Entries {
 impl Entries {
     /// Prepares for the records of `file`. `now` is used only for pipes and verbatim text.
     pub fn of_file(file: &LogFile, options: &EntryOptions, now: i64) -> Self {
-        let modified = file.modified.filter(|_| !file.is_verbatim);
+        let modified = if file.is_verbatim { None } else { file.modified };
         let has_times = !file.is_verbatim || options.asks_for_times();
         let times = file.times.as_deref().cloned().unwrap_or_else(|| Times::new(options, now));
         let (times, probe) = if has_times { (Some(times), None) } else { (None, Some(times)) };
@@ -163,7 +163,8 @@ impl Entries {
 
     /// Describes the format of the timestamps, if there are any.
     pub fn time_format(&self) -> Option<String> {
-        self.times.as_ref().filter(|_| self.is_dated())?.format()
+        let times = self.times.as_ref()?;
+        if self.is_dated() { times.format() } else { None }
     }
 
     /// Returns what was assumed for the lines so far.
@@ -240,7 +241,7 @@ impl Entries {
         }
         self.look_for_unused_time(&text, now);
         let body = self.body(&text);
-        let found = self.times.as_mut().filter(|_| body.is_none()).and_then(|times| times.find(&text));
+        let found = if body.is_some() { None } else { self.times.as_mut().and_then(|times| times.find(&text)) };
         let continues = body.is_some() || self.continues(&text, found.is_some());
         let fits = self.held.last().is_some_and(|open| open.text.len() + text.len() < JOINED_BYTES_MAX);
         if continues && fits {
@@ -258,7 +259,9 @@ impl Entries {
             self.first_ignored = Some(self.place());
         }
         let stated = found.map(|found| found.nanos).filter(|time| self.is_verbatim() || *time >= STATED_MIN);
-        if let Some(first) = stated.filter(|_| self.awaits_time()) {
+        if let Some(first) = stated
+            && self.awaits_time()
+        {
             self.held.iter_mut().for_each(|entry| entry.timestamp = first);
         }
         let is_kept = self.is_verbatim() || !text.trim().is_empty();
@@ -418,7 +421,10 @@ impl Entries {
             entries.retain(|entry| !entry.text.trim().is_empty());
             entries.iter_mut().for_each(|entry| entry.text.truncate(entry.text.trim_end_matches('\n').len()));
         }
-        if let Some(first) = entries.first().filter(|_| self.repeats.is_empty() && !self.is_verbatim()) {
+        if let Some(first) = entries.first()
+            && self.repeats.is_empty()
+            && !self.is_verbatim()
+        {
             self.repeats.insert(first.timestamp, first_shift(first));
         }
         entries.iter_mut().for_each(|entry| entry.timestamp = self.distinct(entry.timestamp));
@@ -430,7 +436,10 @@ impl Entries {
     }
 
     fn awaits_time(&self) -> bool {
-        let Some(times) = self.times.as_ref().filter(|_| self.stated.is_none()) else { return false };
+        let Some(times) = self.times.as_ref() else { return false };
+        if self.stated.is_some() {
+            return false;
+        }
         let undated_max = if times.starts_records { HEADER_ENTRIES_MAX } else { UNDATED_MAX };
         self.is_verbatim() || self.undated.max(self.held.len() as u64) <= undated_max as u64
     }

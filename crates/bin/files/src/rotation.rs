@@ -157,7 +157,7 @@ impl<'a> Files<'a> {
         }
         let before = [earlier.iter().rfind(counts), earlier.iter().rfind(|other| other.is_usual)];
         // Files that run backwards begin with their end.
-        let next = after.iter().find(counts).filter(|_| own.first() != Some(start));
+        let next = if own.first() == Some(start) { None } else { after.iter().find(counts) };
         let mut others = during.iter().filter(counts).chain(before.into_iter().flatten()).chain(next);
         !others.any(|other| self.are_side_by_side(path, &other.path))
     }
@@ -166,7 +166,7 @@ impl<'a> Files<'a> {
         if let Some(known) = self.siblings.get(origin) {
             return known.clone();
         }
-        let folder = origin.parent().filter(|_| !self.is_archive).unwrap_or(Path::new(""));
+        let folder = if self.is_archive { Path::new("") } else { origin.parent().unwrap_or(Path::new("")) };
         if !self.candidates.contains_key(folder) {
             self.candidates.insert(folder.to_owned(), self.list(folder));
         }

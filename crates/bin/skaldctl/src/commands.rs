@@ -62,7 +62,9 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         };
     }
     search::translate(&session, &mut cli.command).await?;
-    if let Some((query, _)) = cli.command.search().filter(|_| !session.is_logcli) {
+    if let Some((query, _)) = cli.command.search()
+        && !session.is_logcli
+    {
         session.marks = Marks::of(query);
     }
     let query = match &mut cli.command {

@@ -152,7 +152,8 @@ fn respell(words: Vec<String>, definition: &clap::Command) -> anyhow::Result<(Ve
         };
         let (name, value) = flag.split_once('=').map_or((flag, None), |(name, value)| (name, Some(value)));
         ensure!(!name.starts_with("completion-"), "--{name} is not supported: skaldctl has no completion for shells");
-        let negated = name.strip_prefix("no-").filter(|_| find_flag(definition, name).is_none()).and_then(switch);
+        let negated =
+            if find_flag(definition, name).is_some() { None } else { name.strip_prefix("no-").and_then(switch) };
         match (name, value, negated.or(switch(name).filter(|_| value == Some("false")))) {
             (.., Some(off)) => {
                 let short = off.get_short().map(|letter| format!("-{letter}"));

@@ -22,7 +22,10 @@ impl Marks {
     }
 
     pub(crate) fn paint<'a>(&self, line: &'a str, style: Style) -> Cow<'a, str> {
-        let Some(regex) = self.0.as_ref().filter(|_| !style.is_plain()) else { return line.into() };
+        let Some(regex) = self.0.as_ref() else { return line.into() };
+        if style.is_plain() {
+            return line.into();
+        }
         regex.replace_all(line, |found: &Captures<'_>| match &found[0] {
             text if text.is_empty() || found.get(1).is_some() => text.to_owned(),
             text => format!("{style}{text}{style:#}"),

@@ -99,7 +99,9 @@ impl Session {
         for warning in warnings.iter().filter(|warning| !warning.starts_with(MAY_LACK_LINES)) {
             self.notes.print(&format!("warning: {warning}"));
         }
-        if let Some(Stats { summary, .. }) = stats.filter(|_| self.stats) {
+        if let Some(Stats { summary, .. }) = stats
+            && self.stats
+        {
             // `--stats` is an explicit request, so `--quiet` does not suppress it.
             crate::notes::print(&format!(
                 "{} and {} processed in {:.3} s ({:.3} s queued), {} returned",

@@ -44,7 +44,10 @@ impl Bound {
     /// label, for which it may have been written. The tenant's settings must confirm that this is meant.
     pub fn refusal(&self, settings: &DemoteLabels) -> Option<String> {
         let widens = |matcher: &&Matcher| matcher.name() == DETECTED_LEVEL && !matcher.matches_empty();
-        let matcher = self.0.iter().find(widens).filter(|_| !settings.lists_metadata(DETECTED_LEVEL))?;
+        let matcher = self.0.iter().find(widens)?;
+        if settings.lists_metadata(DETECTED_LEVEL) {
+            return None;
+        }
         Some(format!(
             "{matcher} in a user's selector shows every line of that level, and not only streams with such a label; if that \
              is meant, add {DETECTED_LEVEL} to the tenant's demote_labels.metadata, or else select by another label"

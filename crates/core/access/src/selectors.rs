@@ -42,9 +42,11 @@ impl Selectors {
 
     /// Checks that each selector is for one of `tenants`. A mistyped tenant would leave the real one unrestricted.
     pub(crate) fn check(&self, tenants: &Tenants) -> Result<(), String> {
-        match self.unlisted(tenants).filter(|_| !tenants.contains(ANY_TENANT)) {
-            Some(id) => Err(format!("there is a selector for \"{id}\", which is not among the user's tenants")),
-            None => Ok(()),
+        match self.unlisted(tenants) {
+            Some(id) if !tenants.contains(ANY_TENANT) => {
+                Err(format!("there is a selector for \"{id}\", which is not among the user's tenants"))
+            }
+            _ => Ok(()),
         }
     }
 
@@ -53,9 +55,9 @@ impl Selectors {
     /// # Errors
     /// The tenant of a selector that may be meant for `tenant`. The wildcard lets any name pass [`Selectors::check`].
     pub(crate) fn bound(&self, tenant: &TenantId, tenants: &Tenants) -> Result<Bound, TenantId> {
-        match self.unlisted(tenants).filter(|_| !self.0.contains_key(tenant)) {
-            Some(id) => Err(id.clone()),
-            None => Ok(self.own(ANY_TENANT).and(&self.own(tenant.as_str()))),
+        match self.unlisted(tenants) {
+            Some(id) if !self.0.contains_key(tenant) => Err(id.clone()),
+            _ => Ok(self.own(ANY_TENANT).and(&self.own(tenant.as_str()))),
         }
     }
 

@@ -142,9 +142,10 @@ impl Dashboard {
     }
 
     fn lacks_library_panel(&self, panel: &Value) -> bool {
-        let Some(uid) = panel["libraryPanel"]["uid"].as_str().filter(|_| panel["targets"].is_null()) else {
+        let Some(uid) = panel["libraryPanel"]["uid"].as_str() else { return false };
+        if !panel["targets"].is_null() {
             return false;
-        };
+        }
         let elements = &self.document["__elements"];
         elements.get(uid).is_none() && !elements.as_array().into_iter().flatten().any(|element| element["uid"] == uid)
     }

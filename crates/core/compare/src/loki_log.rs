@@ -97,7 +97,7 @@ impl LokiLog {
     }
 
     fn query(&self, fields: &Fields, is_instant: bool, origin: String) -> Query {
-        let logged_range = logged_range(fields, is_instant).filter(|_| self.keeps_times);
+        let logged_range = if self.keeps_times { logged_range(fields, is_instant) } else { None };
         // The frontend logs the step as a number of milliseconds.
         let step = fields.get("step").and_then(|text| match text.parse::<i64>() {
             Ok(millis) => millis.checked_mul(1_000_000),
@@ -145,7 +145,9 @@ fn fields(line: &str) -> Fields {
     let json = line.find("{\"").and_then(|start| serde_json::from_str::<BTreeMap<String, Value>>(&line[start..]).ok());
     let Some(object) = json else { return logfmt(line) };
     let wrapped = WRAPPERS.iter().find_map(|name| object.get(*name)?.as_str());
-    if let Some(inner) = wrapped.filter(|_| !object.contains_key("query")) {
+    if let Some(inner) = wrapped
+        && !object.contains_key("query")
+    {
         return fields(inner);
     }
     let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);

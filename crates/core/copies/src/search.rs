@@ -105,7 +105,8 @@ impl Search {
         let times = rows.iter().filter_map(Rows::time_range).reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
         let is_imported = matches!(origin, Origin::Imported(_));
         let reach = if is_imported { SHIFT_NS_MAX } else { 0 };
-        let times = times.filter(|_| !instants.is_empty()).map(|(from, last)| (from, last.saturating_add(1 + reach)));
+        let times =
+            if instants.is_empty() { None } else { times.map(|(from, last)| (from, last.saturating_add(1 + reach))) };
         let mut imported_instants: Vec<_> = if is_imported { instants.keys().copied().collect() } else { Vec::new() };
         imported_instants.sort_unstable();
         let names = rows.iter().flat_map(|rows| &rows.runs).map(|run| service(&run.labels));

@@ -33,7 +33,10 @@ pub fn parse_int(text: &str) -> Option<i64> {
         _ => (10, digits),
     };
     let body = underscores(body, digits)?;
-    let value = i128::from_str_radix(&body, radix).ok().filter(|_| !body.starts_with(['+', '-']))?;
+    let value = i128::from_str_radix(&body, radix).ok()?;
+    if body.starts_with(['+', '-']) {
+        return None;
+    }
     i64::try_from(if negative { -value } else { value }).ok()
 }
 

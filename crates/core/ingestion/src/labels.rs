@@ -47,7 +47,7 @@ fn without_temporary(
     stream: &Labels,
     is_derived: bool,
 ) -> BTreeMap<String, String> {
-    let derived = stream.get(SERVICE_NAME_LABEL).filter(|_| is_derived && labels.len() > 1);
+    let derived = if is_derived && labels.len() > 1 { stream.get(SERVICE_NAME_LABEL) } else { None };
     labels.retain(|name, value| {
         !name.starts_with(TEMPORARY_PREFIX) && (name != SERVICE_NAME_LABEL || derived != Some(value.as_str()))
     });

@@ -139,7 +139,7 @@ impl ReplayedRow<'_> {
     /// The value that a label filter sees.
     fn field<'v>(&'v self, labels: &'v Labels, name: &str) -> Cow<'v, str> {
         let of_metadata = || self.metadata.iter().find(|(own, _)| *own == name).map(|(_, value)| text(value));
-        let level = self.level.filter(|_| name == DETECTED_LEVEL);
+        let level = if name == DETECTED_LEVEL { self.level } else { None };
         labels.get(name).or(level).map(Cow::Borrowed).or_else(of_metadata).unwrap_or_default()
     }
 }

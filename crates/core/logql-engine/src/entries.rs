@@ -180,7 +180,7 @@ impl<'a> LogEntry<'a> {
             }
             let name = self.shown_name(field.name);
             if field.is_element || self.parsed().all(|(parsed, _)| parsed != name) {
-                let parser = field.exact_parser().filter(|_| name.is_ascii());
+                let parser = if name.is_ascii() { field.exact_parser() } else { None };
                 let stage = FieldParser::STAGES[FieldParser::stage_of(parser)];
                 fields.push([name.into_owned(), String::from_utf8_lossy(field.value).into_owned(), stage.to_owned()]);
             }

@@ -256,7 +256,7 @@ impl Converter for FieldQuery {
 impl LineFilters for FieldQuery {
     fn filtered_slots(&self, shape: &dyn LineShape) -> Option<Vec<usize>> {
         let is_changed = !self.uncolored_filters.is_empty() && may_contain(shape, decolorize::ESCAPE);
-        self.plan.reach.as_ref().filter(|_| !is_changed).map(|reach| reach.slots(shape))
+        if is_changed { None } else { self.plan.reach.as_ref().map(|reach| reach.slots(shape)) }
     }
 
     fn filter_lines(&self, lines: &LineColumn, rows: &mut Vec<u32>) {

@@ -94,9 +94,10 @@ impl<F: Read + Seek> Database<F> {
             let header = &page[if number == SCHEMA_ROOT { HEADER_BYTES } else { 0 }..];
             let (is_leaf, count) = (header[0] == LEAF_PAGE, usize::from(u16::from_be_bytes([header[3], header[4]])));
             if !is_leaf {
-                stack.push(
-                    be_u32(&mut Reader::new(&header[8..])).filter(|_| header[0] == INTERIOR_PAGE).ok_or(MALFORMED)?,
-                );
+                if header[0] != INTERIOR_PAGE {
+                    return Err(MALFORMED);
+                }
+                stack.push(be_u32(&mut Reader::new(&header[8..])).ok_or(MALFORMED)?);
             }
             let pointers = header[if is_leaf { 8 } else { 12 }..].get(..2 * count).ok_or(MALFORMED)?;
             let mut unread = page.len();

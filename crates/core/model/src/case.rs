@@ -44,7 +44,8 @@ pub fn forms(character: char) -> Vec<char> {
 }
 
 fn only(mut characters: impl Iterator<Item = char>) -> Option<char> {
-    characters.next().filter(|_| characters.next().is_none())
+    let first = characters.next()?;
+    if characters.next().is_none() { Some(first) } else { None }
 }
 
 /// True for at least the pairs of Unicode simple case folding. Extra pairs are harmless in a necessary condition.

@@ -73,7 +73,10 @@ fn decode(bytes: &Bytes) -> Option<Rows> {
     for _ in 0..reader.count()? {
         let labels = Labels::decode(&mut reader)?;
         let len = reader.u32()?;
-        rows = rows.checked_add(len).filter(|_| len > 0)?;
+        if len == 0 {
+            return None;
+        }
+        rows = rows.checked_add(len)?;
         runs.push(StreamRun { labels, end: rows });
     }
     let rows = rows as usize;

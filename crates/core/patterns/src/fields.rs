@@ -124,7 +124,7 @@ impl Fields {
     /// Like [`Fields::number`], for a field in a line that `parser` finds too. `path` returns its keys in JSON.
     fn found(&mut self, name: &str, parser: Option<FieldParser>, path: impl FnOnce() -> Vec<String>) -> Option<u32> {
         // Only `| fields label="name"` tells such a field from others.
-        let parser = parser.filter(|_| self.naming == Naming::Labels || name.is_ascii());
+        let parser = if self.naming == Naming::Labels || name.is_ascii() { parser } else { None };
         let number = (self.takes_all || parser.is_some()).then(|| self.number(name))??;
         let field = &mut self.fields[number as usize];
         let is_new = field.parsers.insert(FieldParser::STAGES[FieldParser::stage_of(parser)]);

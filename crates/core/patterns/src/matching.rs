@@ -130,12 +130,12 @@ impl PatternSet {
         patterns.iter_mut().for_each(|pattern| pattern.bits.sort_by_key(|&bit| users[usize::from(bit)]));
         let (mut by_bit, mut first_bits, mut unlisted) = (vec![Vec::new(); users.len()], Grams::default(), Vec::new());
         for (number, pattern) in patterns.iter().enumerate() {
-            match pattern.bits.first().filter(|_| patterns.len() >= GRAM_FILTER_PATTERNS_MIN) {
-                Some(&bit) => {
+            match pattern.bits.first() {
+                Some(&bit) if patterns.len() >= GRAM_FILTER_PATTERNS_MIN => {
                     first_bits.insert(bit);
                     by_bit[usize::from(bit)].push(number);
                 }
-                None => unlisted.push(number),
+                _ => unlisted.push(number),
             }
         }
         let profile = Arc::new(QueryProfile { parses_lines: true, ..QueryProfile::default() });

@@ -286,7 +286,9 @@ impl Instance {
         let before = std::mem::replace(&mut self.writer, writer);
         let seq = std::mem::take(&mut self.last_seq);
         // An empty log has no position that readers need.
-        if let Some(writer) = before.filter(|_| seq > 0) {
+        if let Some(writer) = before
+            && seq > 0
+        {
             self.earlier = Some(LogPosition { writer, seq });
         }
     }

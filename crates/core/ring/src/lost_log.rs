@@ -38,7 +38,10 @@ impl RingView {
     pub fn last_copy_holders(&self, id: &str) -> Vec<&str> {
         let member = self.members.iter().find(|member| member.instance.id == id);
         let lost = member.and_then(|member| member.instance.lost);
-        let Some(lost) = lost.filter(|_| self.config.replication_factor > 1) else { return Vec::new() };
+        let Some(lost) = lost else { return Vec::new() };
+        if self.config.replication_factor <= 1 {
+            return Vec::new();
+        }
         let timeout_ms = self.config.heartbeat_timeout.as_millis() as u64;
         let running = self.members.iter().filter(|member| member.healthy).map(|member| &*member.instance);
         let holders = running.filter(|other| other.id != id && lost.may_matter_to(other, timeout_ms));

@@ -21,7 +21,7 @@ impl Instance {
             state: State::Active,
             registered_ms: self.registered_ms.max(1),
             // An ingester that returns from an unfinished departure is writable again.
-            read_only_since_ms: self.read_only_since_ms.filter(|_| self.state != State::Leaving),
+            read_only_since_ms: if self.state == State::Leaving { None } else { self.read_only_since_ms },
             stamp: 0,
             heartbeat_ms: 0,
             last_seq: 0,
@@ -45,7 +45,10 @@ impl Instance {
     /// Decodes the output of [`Instance::encode_stored`]. `None` if it is damaged or of an unknown version.
     pub fn decode_stored(bytes: &[u8]) -> Option<Self> {
         let (covered, checksum) = bytes.split_last_chunk()?;
-        let record = covered.strip_prefix(HEADER).filter(|_| xxh3_64(covered) == u64::from_le_bytes(*checksum))?;
+        let record = covered.strip_prefix(HEADER)?;
+        if xxh3_64(covered) != u64::from_le_bytes(*checksum) {
+            return None;
+        }
         decode_record(record).map(|(_, instance)| instance)
     }
 }

@@ -197,7 +197,9 @@ impl RingView {
             let is_apart = |other: &&Member| !set.iter().any(|taken| std::ptr::eq(*taken, *other));
             let others = self.column_of(member).iter().map(|&at| &self.members[at]).filter(is_apart);
             let substitute = others.filter(|other| works(other)).max_by_key(|other| score(other.seed, key));
-            if let Some(substitute) = substitute.filter(|_| lacks_quorum(set)) {
+            if let Some(substitute) = substitute
+                && lacks_quorum(set)
+            {
                 // The substitute goes last, so that a surviving member of the set is the owner.
                 set.retain(|taken| !std::ptr::eq(*taken, member));
                 set.push(substitute);

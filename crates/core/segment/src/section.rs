@@ -314,7 +314,10 @@ impl SectionIndex {
 
     /// Returns the shapes and head of `page`, or `None` if its lines are text.
     pub(crate) fn fields_of(&self, page: &PageMeta) -> Option<PlannedFields> {
-        let block = self.fields.as_ref().filter(|_| page.encoding == PAGE_FIELDS)?;
+        let block = self.fields.as_ref()?;
+        if page.encoding != PAGE_FIELDS {
+            return None;
+        }
         block.page(self.columnar.partition_point(|&first_row| first_row < page.first_row))
     }
 

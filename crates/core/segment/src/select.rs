@@ -131,11 +131,11 @@ pub fn plan_streams(index: &SectionIndex, selected: &StreamSet, times: &TimeSet,
             section: index.key.clone(),
             encoding: page.encoding,
             fields: index.fields_of(page),
-            shapes: index
-                .head_offsets
-                .get(number)
-                .and_then(|offsets| PlannedShapes::new(&page.head, offsets))
-                .filter(|_| page.encoding == PAGE_SHAPES),
+            shapes: if page.encoding == PAGE_SHAPES {
+                index.head_offsets.get(number).and_then(|offsets| PlannedShapes::new(&page.head, offsets))
+            } else {
+                None
+            },
             reads_lines: columns.lines != LineSelection::None,
             rows: page.rows as usize,
             line_bytes: page.line_bytes,

@@ -290,7 +290,9 @@ impl<W: Write> ObjectWriter<W> {
                 section.first_stream = stream;
             }
             self.page.append(labels, rows, at..at + len);
-            if let Some(cells) = self.cells.as_mut().filter(|_| !section.is_draft) {
+            if let Some(cells) = self.cells.as_mut()
+                && !section.is_draft
+            {
                 if section.streams.last().is_some_and(|stream| stream.rows == 0) {
                     cells.begin_stream(labels.get(SERVICE_NAME_LABEL).unwrap_or(""));
                 }

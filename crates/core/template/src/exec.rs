@@ -299,7 +299,7 @@ impl<'r, 'o> Execution<'r, 'o> {
         let count = path.names.len();
         let mut last = last;
         for (i, name) in path.names.iter().enumerate() {
-            let label = path.label.filter(|_| i == 0);
+            let label = if i == 0 { path.label } else { None };
             let is_last = i + 1 == count;
             let (arguments, piped) = if is_last { (arguments, last.take()) } else { (&[] as &[Term], None) };
             value = self.field(value, name, label, dot, arguments, piped)?;

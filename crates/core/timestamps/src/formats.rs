@@ -103,7 +103,10 @@ fn day_first(input: &[u8]) -> Option<(Time<'_>, &[u8])> {
 pub fn with_clock<'a>(date: Time<'a>, input: &'a [u8]) -> Option<(Time<'a>, &'a [u8])> {
     let (clock, rest) = clock(input)?;
     // After syslog's date without a year, `PM` is a host.
-    let (clock, rest) = half_day(clock, rest).filter(|_| date.year.is_some()).unwrap_or((clock, rest));
+    let (clock, rest) = match half_day(clock, rest) {
+        Some(read) if date.year.is_some() => read,
+        _ => (clock, rest),
+    };
     let (offset, rest) = optional(rest, zone::offset);
     Some((Time { clock, offset, ..date }, rest))
 }

@@ -24,7 +24,7 @@ pub fn exact(text: &str) -> Option<Timestamp> {
     // From 2001 on, nanoseconds have 19 digits.
     let digits = whole.bytes().chain(fraction.bytes()).chain(std::iter::repeat(b'0')).take(19);
     let nanos = digits.fold(0, |nanos: u64, digit| nanos * 10 + u64::from(digit - b'0'));
-    i64::try_from(nanos).ok().filter(|_| matches!(whole.len(), 10 | 13 | 16 | 19)).map(Timestamp)
+    if matches!(whole.len(), 10 | 13 | 16 | 19) { i64::try_from(nanos).ok().map(Timestamp) } else { None }
 }
 
 /// Parses `1.7E9`, which is how Java writes large floats.

@@ -95,7 +95,7 @@ pub(crate) fn in_text(input: &[u8]) -> Option<(Zone<'_>, &[u8])> {
     let of_capitals = || {
         let (name, rest) = word(input, |byte| byte.is_ascii_uppercase())?;
         let begins_message = WORDS.contains(&name) && matches!(rest, [b' ', next, ..] if next.is_ascii_alphabetic());
-        abbreviation(name, rest).filter(|_| !begins_message)
+        if begins_message { None } else { abbreviation(name, rest) }
     };
     // Two digits tell an offset from `-1`.
     let of_digits = || match offset(input)? {

@@ -89,7 +89,10 @@ impl Table {
         has_expired: impl Fn(&Labels) -> bool,
     ) -> LabelValues {
         let mut candidates = LabelValues::default();
-        let Some(account) = self.accounts.get(tenant).filter(|_| !new.is_empty()) else { return candidates };
+        let Some(account) = self.accounts.get(tenant) else { return candidates };
+        if new.is_empty() {
+            return candidates;
+        }
         let is_selected = |requests: &[Erasure<'_>], stream: &Labels| {
             let has_expired = has_expired(stream);
             requests.iter().any(|request| request.may_have_erased(stream, has_expired))

@@ -55,7 +55,7 @@ impl Roster {
         let rings = self.gossip.snapshot();
         let mut running = rings.records(INGESTER_RING).filter(|record| !record.instance.is_restored());
         let shares_bucket = running.any(|record| self.objects.has_loaded(&record.instance));
-        self.gossip.cluster().filter(|_| shares_bucket)
+        if shares_bucket { self.gossip.cluster() } else { None }
     }
 
     /// Returns whether the running members have an id that this bucket lacks, and no running ingester uses it.

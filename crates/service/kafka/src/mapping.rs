@@ -179,7 +179,7 @@ impl Mapping {
     /// Copies the parts of `message` that are needed, so that librdkafka can free its fetch buffer.
     pub(crate) fn record(&self, message: &impl Message) -> Record {
         let text = |bytes: Option<&[u8]>| String::from_utf8_lossy(bytes.unwrap_or_default()).into_owned();
-        let key = text(message.key().filter(|_| self.uses_key));
+        let key = if self.uses_key { text(message.key()) } else { String::new() };
         let mut headers = vec![String::new(); self.headers.len()];
         if !headers.is_empty()
             && let Some(all) = message.headers()

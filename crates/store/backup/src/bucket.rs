@@ -77,5 +77,5 @@ impl Bucket {
 pub(crate) async fn find_damage(key: &str, body: Bytes) -> Result<Option<String>> {
     let object = LiveObject { key: key.to_owned(), size: body.len() as u64, sections: Vec::new() };
     let checked = blocking(move || check_object(&object, &body)).await?;
-    Ok(checked.faults.into_iter().next().filter(|_| !checked.is_harmless))
+    Ok(if checked.is_harmless { None } else { checked.faults.into_iter().next() })
 }

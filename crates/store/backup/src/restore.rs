@@ -62,7 +62,9 @@ pub async fn restore(
     }
     target.save_deletes(&mut ledger).await?;
     let skipped = copy_all(repository, &manifest, &target).await?;
-    if let Some(Fault { key, reason }) = skipped.first().filter(|_| !skip_damaged) {
+    if let Some(Fault { key, reason }) = skipped.first()
+        && !skip_damaged
+    {
         return Err(BackupError::Refused(format!(
             "{} of the objects cannot be restored, such as {key}: {reason}. Finish without them with --skip-damaged, or \
              empty the bucket and restore another backup",

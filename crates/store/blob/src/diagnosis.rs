@@ -184,7 +184,10 @@ impl Suspects {
     fn conclude(&self, key: &str, verdict: Verdict) -> Verdict {
         let mut keys = self.keys.lock();
         let waiting = keys.values().filter(|suspect| suspect.unreadable_until.is_none()).count();
-        let Some(suspect) = keys.remove(key).filter(|_| verdict == Verdict::Unreadable) else { return verdict };
+        let Some(suspect) = keys.remove(key) else { return verdict };
+        if verdict != Verdict::Unreadable {
+            return verdict;
+        }
         if waiting > WAITING_KEYS_MAX {
             return Verdict::StoreFails;
         }

@@ -145,7 +145,8 @@ impl FaultStore {
         }
         let state = self.state.lock();
         let is_read = matches!(operation, Operation::Get | Operation::GetRange | Operation::GetSuffix);
-        state.errors.get(key).or(state.read_errors.get(key).filter(|_| is_read)).cloned().map_or(Ok(()), Err)
+        let read_error = if is_read { state.read_errors.get(key) } else { None };
+        state.errors.get(key).or(read_error).cloned().map_or(Ok(()), Err)
     }
 
     fn create_fault(&self) -> CreateFault {

@@ -73,7 +73,7 @@ pub fn parse_roster_key(key: &str) -> Option<(Writer, u64)> {
     let (writer, digits) = key.strip_prefix(ROSTER_PREFIX)?.split_once('.')?;
     // Ring stamps have 63 bits.
     let stamp = digits.parse::<i64>().ok()?.unsigned_abs();
-    Writer::new(writer).filter(|_| stamp.to_string() == digits).map(|writer| (writer, stamp))
+    if stamp.to_string() == digits { Writer::new(writer).map(|writer| (writer, stamp)) } else { None }
 }
 
 /// Key of object `seq` in the log of `writer`.

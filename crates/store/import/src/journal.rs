@@ -120,7 +120,10 @@ fn encode(record: &Record) -> Bytes {
 
 fn decode(bytes: &[u8]) -> Option<Record> {
     let (sealed, checksum) = bytes.split_last_chunk()?;
-    let body = sealed.strip_prefix(HEADER).filter(|_| crc32fast::hash(sealed) == u32::from_le_bytes(*checksum))?;
+    let body = sealed.strip_prefix(HEADER)?;
+    if crc32fast::hash(sealed) != u32::from_le_bytes(*checksum) {
+        return None;
+    }
     let (mut reader, mut record) = (Reader::new(body), Record::new());
     while reader.remaining() > 0 {
         let tenant = TenantId::new(reader.str()?).ok()?;

@@ -65,7 +65,10 @@ fn earlier_names(name: &str, may_lose_numbers: bool) -> Vec<String> {
         all.push(format!("{name}.log"));
     }
     for run in run.find_iter(name) {
-        let added = run.as_str().strip_suffix('.').filter(|_| run.start() > 0).unwrap_or(run.as_str());
+        let added = match run.as_str().strip_suffix('.') {
+            Some(added) if run.start() > 0 => added,
+            _ => run.as_str(),
+        };
         let after = &name[run.start() + added.len()..];
         if run.start() == 0 && added.len() >= "20260131".len() && after.len() <= "json".len() {
             all.extend(CURRENT_NAMES.map(str::to_owned));

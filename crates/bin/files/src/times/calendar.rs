@@ -94,7 +94,10 @@ impl Calendar {
     /// Returns the instant of the timestamp that follows `cursor`, and advances that.
     pub(super) fn resolve(&self, written: &Written<'_>, cursor: &mut Cursor) -> Option<i64> {
         let mut time = ordered(written, cursor)?;
-        if let Some(is_afternoon) = written.is_afternoon.filter(|_| self.has_half_days && time.clock.hour() <= 12) {
+        if let Some(is_afternoon) = written.is_afternoon
+            && self.has_half_days
+            && time.clock.hour() <= 12
+        {
             time.clock = time.clock.with().hour(time.clock.hour() % 12 + 12 * i8::from(is_afternoon)).build().ok()?;
         }
         if written.has_weak_zone && !self.has_zones {
@@ -246,7 +249,10 @@ fn ordered<'a>(written: &Written<'a>, cursor: &mut Cursor) -> Option<Time<'a>> {
         return written.in_order(order);
     }
     let mut readings = orders.iter().filter_map(|order| Some((*order, written.in_order(*order)?)));
-    let (order, time) = readings.next().filter(|_| readings.next().is_none())?;
+    let (order, time) = readings.next()?;
+    if readings.next().is_some() {
+        return None;
+    }
     cursor.order.get_or_insert(order);
     Some(time)
 }

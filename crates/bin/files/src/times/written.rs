@@ -133,9 +133,9 @@ impl<'a> Written<'a> {
             return Some(Self::new(form, time).ending(text, remainder(text, after)?));
         }
         let (written, rest) = (Self::new(form, time), remainder(text, rest)?);
-        match half_day(rest).filter(|_| form.has_year()) {
-            Some(_) => written.with_suffixes(text, rest),
-            None => Some(written.ending(text, rest)),
+        match half_day(rest) {
+            Some(_) if form.has_year() => written.with_suffixes(text, rest),
+            _ => Some(written.ending(text, rest)),
         }
     }
 
@@ -245,7 +245,10 @@ fn unix(text: &str) -> Option<Written<'_>> {
         return Some(Written::of_instant(Form::Unix, nanos)?.ending(text, &text[25..]));
     }
     let rest = text.strip_prefix(['1', '2'])?.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
-    let time = exact(&text[..text.len() - rest.len()]).filter(|_| !rest.starts_with(char::is_alphanumeric))?;
+    let time = exact(&text[..text.len() - rest.len()])?;
+    if rest.starts_with(char::is_alphanumeric) {
+        return None;
+    }
     Some(Written { is_weak: true, ..Written::of_instant(Form::Unix, time.as_nanos())? }.ending(text, rest))
 }
 
@@ -282,7 +285,7 @@ fn by_parts(text: &str) -> Option<Written<'_>> {
         let (clock, is_usual, rest) = clock(rest, is_compact || gap == "T")?;
         date.time.clock = clock;
         date.is_weak = !is_usual || date.form == Form::TwoNumbers;
-        date.with_suffixes(text, rest).filter(|_| is_usual || date.form.has_year())
+        if is_usual || date.form.has_year() { date.with_suffixes(text, rest) } else { None }
     })
 }
 
@@ -312,7 +315,7 @@ fn clock(text: &str, may_be_compact: bool) -> Option<(civil::Time, bool, &str)> 
         }
     };
     let has_seconds = is_usual || may_be_compact;
-    let (nanos, rest) = optional(rest.as_bytes(), |rest| formats::fraction(rest).filter(|_| has_seconds));
+    let (nanos, rest) = optional(rest.as_bytes(), |rest| if has_seconds { formats::fraction(rest) } else { None });
     let clock = civil::Time::new(hour, minute, second, nanos.unwrap_or(0)).ok()?;
     (!rest.first().is_some_and(u8::is_ascii_digit)).then_some((clock, is_usual, remainder(text, rest)?))
 }

@@ -59,7 +59,7 @@ impl Object {
 
     /// Reads `range`. Its bounds are checked before the buffer is allocated.
     pub(crate) async fn read(&mut self, range: Range<u64>) -> anyhow::Result<Bytes> {
-        let len = range.end.checked_sub(range.start).filter(|_| range.end <= self.len);
+        let len = if range.end <= self.len { range.end.checked_sub(range.start) } else { None };
         let len = len.ok_or_else(|| anyhow!("bytes {range:?} lie outside of its {} bytes", self.len))?;
         match &mut self.location {
             Location::Bucket(bucket) => Ok(bucket.get_range(&self.name, range).await?),

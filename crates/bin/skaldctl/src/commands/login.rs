@@ -80,7 +80,7 @@ pub(crate) async fn login(mut args: ServerArgs, notes: Notes) -> anyhow::Result<
         addr: addr.to_string(),
         org_id: args.org_id(),
         username: owned(&args.username),
-        bearer_token: owned(&args.bearer_token).filter(|_| non_empty(&args.bearer_token_file).is_none()),
+        bearer_token: if non_empty(&args.bearer_token_file).is_some() { None } else { owned(&args.bearer_token) },
         bearer_token_file: absolute(&args.bearer_token_file)?,
         ca_cert: absolute(&args.ca_cert)?,
         cert: absolute(&args.cert)?,

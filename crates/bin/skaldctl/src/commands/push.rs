@@ -205,7 +205,9 @@ impl<'a> Push<'a> {
         self.remarks.extend(has_lone_returns.then(Remark::lone_returns));
         // A pipe may never end.
         if file.modified.is_none() && file.is_named {
-            if let Some(unreadable) = entries.unreadable.as_ref().filter(|_| self.warned_characters == 0) {
+            if let Some(unreadable) = entries.unreadable.as_ref()
+                && self.warned_characters == 0
+            {
                 self.warned_characters = unreadable.characters;
                 self.remarks.push(Remark::unreadable(unreadable));
             }
@@ -284,8 +286,11 @@ impl<'a> Push<'a> {
             for (is_warning, line) in self.summary.lines() {
                 if is_warning { self.pusher.warn(&line) } else { self.pusher.note(&line) }
             }
-            let link =
-                self.streams.link(self.session.client.page_url(), tenant).filter(|_| !self.pusher.shows_nothing());
+            let link = if self.pusher.shows_nothing() {
+                None
+            } else {
+                self.streams.link(self.session.client.page_url(), tenant)
+            };
             let outcome = self.pusher.finish(self.streams.files());
             if let Some(link) = link {
                 self.session.notes.print(&format!("see them at {link}"));

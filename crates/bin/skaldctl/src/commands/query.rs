@@ -57,7 +57,9 @@ pub(crate) async fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<(
         };
         return run_instant(session, &args).await;
     }
-    if let Some((query, limit)) = ordered.filter(|_| !args.explain) {
+    if let Some((query, limit)) = ordered
+        && !args.explain
+    {
         return export::print(session, args, query, limit).await;
     }
     let range = args.range.resolve(session.now, &session.zone)?;
@@ -162,13 +164,13 @@ async fn fetch_page(
     params.extend(args.explain.then(|| ("explain", "true".to_owned())));
     session.client.get_categorized("loki/api/v1/query_range", params).await.map_err(|error| {
         let rejected = error.downcast_ref::<ServerError>().is_some_and(|e| e.status.is_client_error());
-        match edge_lines.filter(|_| rejected) {
-            Some(edge_lines) => error.context(format!(
+        match edge_lines {
+            Some(edge_lines) if rejected => error.context(format!(
                 "at least {edge_lines} lines share one timestamp, and the server rejected a request for {} lines; use \
                  `skaldctl export`",
                 page.limit
             )),
-            None => error,
+            _ => error,
         }
     })
 }

@@ -275,9 +275,9 @@ fn choice(kind: &str, body: &Value) -> State {
     if kind == "interval" && chosen.iter().any(|value| value.starts_with("$__auto")) {
         return State::Values(vec!["$__interval".to_owned()]);
     }
-    match lookup(body).filter(|_| chosen.is_empty()) {
-        Some(lookup) => State::Pending { lookup, filter: texts(&body["regex"]).concat(), is_all },
-        None => State::Values(chosen),
+    match lookup(body) {
+        Some(lookup) if chosen.is_empty() => State::Pending { lookup, filter: texts(&body["regex"]).concat(), is_all },
+        _ => State::Values(chosen),
     }
 }
 

@@ -25,7 +25,9 @@ impl<'t> Pair<'t> {
         let (prefix, name) = split_name(unquoted);
         let mut value = after_colours(&text[separator + 1..]);
         // Ruby prints `"a"=>"b"` and `:a => "b"`.
-        value = value.strip_prefix('>').filter(|_| is_quoted || prefix.ends_with(':')).unwrap_or(value);
+        if is_quoted || prefix.ends_with(':') {
+            value = value.strip_prefix('>').unwrap_or(value);
+        }
         // In `a= b=1`, the value of `a` is empty.
         if is_colon || text[..separator].ends_with(' ') {
             value = value.trim_start_matches(' ');
@@ -75,7 +77,8 @@ fn split_name(text: &str) -> (&str, Cow<'_, str>) {
         return (prefix, name.replace("%5B", ".").replace("%5D", "").replace('[', ".").replace(']', "").into());
     }
     let is_coloured = prefix.trim_end_matches(is_colour_parameter).ends_with(COLOUR_START);
-    (prefix, name.split_once('m').filter(|_| is_coloured).map_or(name, |(_, name)| name).into())
+    let name = if is_coloured { name.split_once('m').map_or(name, |(_, name)| name) } else { name };
+    (prefix, name.into())
 }
 
 fn before_colours(mut text: &str) -> &str {

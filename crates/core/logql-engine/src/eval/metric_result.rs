@@ -114,7 +114,7 @@ pub(super) fn encode_series(
         let (timestamps_ms, values): (Vec<_>, Vec<_>) =
             trimmed.present().map(|(step, value)| (millis(steps.at(step)), value)).unzip();
         let mut encoded = input.labels.get(input.set_of(series));
-        if let Some(members) = input.members.as_ref().filter(|_| are_hashed) {
+        if are_hashed && let Some(members) = input.members.as_ref() {
             encoded = with_identity(members.identities[series as usize], encoded_pairs(encoded), &mut encoder);
         }
         labels.extend_from_slice(encoded);

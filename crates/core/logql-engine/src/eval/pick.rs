@@ -154,7 +154,10 @@ impl Picker {
     /// Leaves the rows with the largest hash to the next page, unless there are no others.
     fn drop_last_hash(&mut self) -> Result<Option<u64>, QueryError> {
         let has_more = matches!(self.pick, Pick::HashedFrom(_)) && self.keys.len() == self.params.limit;
-        let Some(last) = self.keys.iter().map(|key| key.0 as u64).max().filter(|_| has_more) else { return Ok(None) };
+        let Some(last) = self.keys.iter().map(|key| key.0 as u64).max() else { return Ok(None) };
+        if !has_more {
+            return Ok(None);
+        }
         self.params.limit = self.keys.iter().filter(|key| key.0 < u128::from(last)).count();
         if self.params.limit == 0 {
             return Ok(last.checked_add(1));

@@ -177,7 +177,10 @@ impl LabelTestExec {
     /// Returns one bit for each comparison that holds. Errors and escapes are left to the stages.
     fn passed(&mut self, test: &LabelTest, stored: &[u8]) -> Option<u8> {
         skald_job::spend(stored.len());
-        let value = str::from_utf8(stored).ok().filter(|_| !stored.contains(&b'\\'))?;
+        let value = str::from_utf8(stored).ok()?;
+        if stored.contains(&b'\\') {
+            return None;
+        }
         let compiled = self.0.get_or_insert_with(|| {
             test.comparisons.iter().map(|comparison| LabelFilterExec::compile(comparison, &mut Names::new())).collect()
         });

@@ -91,7 +91,9 @@ impl MarkedLine {
                     b'"' => {
                         let end = json::string_end(&self.text, at + 1).map_or(self.text.len(), |end| end.quote);
                         let is_key = self.text.get(json::whitespace_end(&self.text, end + 1)) == Some(&b':');
-                        if let Some(key) = path.last_mut().filter(|_| is_key) {
+                        if let Some(key) = path.last_mut()
+                            && is_key
+                        {
                             *key = str::from_utf8(&self.text[at + 1..end]).unwrap_or_default();
                         }
                         at = end;
@@ -149,7 +151,7 @@ pub(super) fn push_escaped(text: &[u8], out: &mut Vec<u8>) {
 
 /// Returns the slot if `value` consists of exactly one mark.
 pub(super) fn only_slot(value: &str) -> Option<usize> {
-    slots_in(value).next().filter(|_| value.len() == MARK.len() + SLOT_DIGITS)
+    if value.len() == MARK.len() + SLOT_DIGITS { slots_in(value).next() } else { None }
 }
 
 #[cfg(test)]

@@ -66,7 +66,9 @@ impl PairConditions {
                 };
                 self.contexts.push((*slot, context));
             }
-            if let Some((key, _)) = pair.filter(|_| text.contains(&b'=')) {
+            if let Some((key, _)) = pair
+                && text.contains(&b'=')
+            {
                 self.add_key(line, key, &within);
             }
         }

@@ -101,7 +101,8 @@ impl Parsed {
     /// Returns the position of the label `name`, if exactly one parser sets it.
     fn only(&self, name: &str) -> Option<usize> {
         let mut positions = (0..self.labels.len()).filter(|&at| *self.labels[at].name == *name);
-        positions.next().filter(|_| positions.next().is_none())
+        let first = positions.next()?;
+        if positions.next().is_none() { Some(first) } else { None }
     }
 
     /// Returns the position of a hashed label whose string is cut like text. Only one parser runs if labels are hashed.
@@ -279,7 +280,7 @@ impl Probe {
         read.dedup();
 
         // A slot need not be compared if it is the only source of one label, and is part of no other.
-        let string = parsed.hashed_string(plan, taken, shape).filter(|_| !is_partial);
+        let string = if is_partial { None } else { parsed.hashed_string(plan, taken, shape) };
         used.hashed_string = string.map(|at| parsed.labels.remove(at)).map(|UsedLabel { name, value, .. }| {
             HashedString { value: escaped_excerpt(value.as_bytes()), name_hash: Names::hash_of(&name) }
         });

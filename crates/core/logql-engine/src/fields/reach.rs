@@ -118,7 +118,7 @@ impl Anchor {
         if ignores_case {
             literal.make_ascii_lowercase();
         }
-        if let Some(alphabet) = alphabet.as_mut().filter(|_| ignores_case) {
+        if ignores_case && let Some(alphabet) = alphabet.as_mut() {
             for letter in b'a'..=b'z' {
                 alphabet[usize::from(letter)] |= alphabet[usize::from(letter.to_ascii_uppercase())];
             }

@@ -93,7 +93,10 @@ fn repeat(repetition: &Repetition, program: &mut Vec<Instruction>) -> Option<()>
         return Some(());
     }
     // A bounded repetition of anything else is unrolled.
-    let max = max.filter(|_| *greedy && sub.properties().minimum_len() != Some(0))?;
+    let max = max?;
+    if !*greedy || sub.properties().minimum_len() == Some(0) {
+        return None;
+    }
     let mut splits = Vec::new();
     for count in 0..max {
         if count >= *min {

@@ -161,7 +161,10 @@ impl FieldPlan {
 
     /// Returns the names that select the fields which that parser reads, or `None` if the query has no such parser.
     pub(super) fn field_names(&self) -> Option<Vec<String>> {
-        let labels = self.used_labels().filter(|_| self.reads_any_format())?;
+        let labels = self.used_labels()?;
+        if !self.reads_any_format() {
+            return None;
+        }
         Some(match self.bindings() {
             [] => labels.map(|(name, _)| name.to_owned()).collect(),
             bindings => bindings.iter().flat_map(Extraction::bound_fields).collect(),
@@ -244,7 +247,7 @@ impl FieldPlan {
     /// Returns the number of the test that the field `name` meets. If the name is taken, filters test another label.
     pub(super) fn test_of(&self, name: &str, taken: &[String]) -> Option<usize> {
         let test = self.label_tests.iter().position(|test| test.label == name);
-        test.filter(|_| taken.iter().all(|taken| taken != name))
+        if taken.iter().all(|taken| taken != name) { test } else { None }
     }
 
     /// Returns the use of a `value` that is the only source of the label `name`, and gives no other. If the parser `unescapes`

@@ -79,7 +79,10 @@ pub(super) fn members_read(plan: &FieldPlan, path: &[&str]) -> Option<Vec<String
     let key = *path.last()?;
     let mut members = Vec::new();
     for parser in plan.parsers.values().filter(|parser| parser.input != Input::Formatted) {
-        let extractions = parser.json_paths().filter(|_| parser.input == Input::Stored)?;
+        let extractions = parser.json_paths()?;
+        if parser.input != Input::Stored {
+            return None;
+        }
         if extractions.is_empty() {
             members.extend(labels_within(plan, path)?);
         }

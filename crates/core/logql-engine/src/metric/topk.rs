@@ -93,7 +93,9 @@ impl Choice {
 
     /// Keeps only the best k candidates.
     fn cut(self, best: &mut Best, input: &SeriesSet) {
-        if let Some(last) = self.k.checked_sub(1).filter(|_| best.candidates.len() > self.k) {
+        if let Some(last) = self.k.checked_sub(1)
+            && best.candidates.len() > self.k
+        {
             let (_, worst, _) = best.candidates.select_nth_unstable_by(last, |a, b| self.order(*a, *b, input));
             best.threshold = Some(*worst);
         }

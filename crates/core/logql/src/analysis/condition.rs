@@ -257,7 +257,8 @@ impl<'a> Origin<'a> {
         self.line_tests.remove(label.as_str());
         // If a template fails, its label keeps the value that it had. So that may only be a stored one.
         if let LabelFormatSource::Template(template) = source
-            && let Some(text) = contained_text(template).filter(|_| is_new)
+            && let Some(text) = contained_text(template)
+            && is_new
         {
             self.line_tests.insert(label, text);
         }
@@ -370,7 +371,9 @@ fn filter_node(filter: &LabelFilter, origin: &Origin<'_>) -> ConditionNode {
 
 fn matcher_part(matcher: &Matcher, origin: &Origin<'_>) -> ConditionNode {
     let name = matcher.name();
-    if let Some(text) = origin.line_tests.get(name).filter(|_| matcher.op() == MatchOp::Eq && matcher.value() == "true")
+    if let Some(text) = origin.line_tests.get(name)
+        && matcher.op() == MatchOp::Eq
+        && matcher.value() == "true"
     {
         let found = ConditionNode::Line(as_copied(&LineCondition::literal(text.as_bytes())));
         return ConditionNode::any([ConditionNode::Label(name.to_owned(), LineCondition::Always), found]);

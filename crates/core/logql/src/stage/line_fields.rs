@@ -62,7 +62,7 @@ impl FieldParser {
 impl Field<'_> {
     /// Returns the parser that gives this very value. Those of `logfmt` keep their colours.
     pub fn exact_parser(&self) -> Option<FieldParser> {
-        self.parser.filter(|_| !self.is_uncolored)
+        if self.is_uncolored { None } else { self.parser }
     }
 }
 

@@ -209,7 +209,9 @@ impl<'a> Lexer<'a> {
             self.rest = after;
             return Token::Minus;
         }
-        if let Some(after) = self.rest.strip_prefix(')').filter(|_| !self.groups.is_empty()) {
+        if let Some(after) = self.rest.strip_prefix(')')
+            && !self.groups.is_empty()
+        {
             self.rest = after;
             self.groups.pop();
             return Token::Close;

@@ -58,7 +58,9 @@ impl Thinning {
             let text = &line[at.saturating_sub(KEY_BYTES_MAX)..at];
             let text = if line[at] == b':' { text.trim_ascii_end().strip_suffix(b"\"") } else { Some(text) };
             let key = text.and_then(|text| text.rsplit(|byte| matches!(byte, b' ' | b'"' | b'=' | b'?' | b'&')).next());
-            if let Some(key) = key.filter(|_| self.keys.len() < KEYS_MAX) {
+            if let Some(key) = key
+                && self.keys.len() < KEYS_MAX
+            {
                 let hash = xxh3_64(key);
                 self.keys.insert(xxh3_64_with_seed(&hash.to_le_bytes(), previous));
                 previous = hash;

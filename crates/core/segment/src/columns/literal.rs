@@ -272,9 +272,10 @@ impl Literal {
 
     /// Returns false if the slot of `step` holds texts whose ending rules out that the literal touches them.
     pub(crate) fn fits_slot(&self, head: &PageHead<'_>, code: usize, step: &Step, cuts: Cuts) -> bool {
-        let Some(shape) = head.shape(code).filter(|_| head.columns[step.column].alphabet().is_some()) else {
+        let Some(shape) = head.shape(code) else { return true };
+        if head.columns[step.column].alphabet().is_none() {
             return true;
-        };
+        }
         let ending = shape.slots[step.slot].ending;
         let literal = self.finder.needle();
         positions(cuts.starts | 1).any(|start| {
@@ -293,7 +294,7 @@ impl Literal {
             }
             _ if column.may_have_empty_texts() && !cuts.is_empty() => true,
             _ => {
-                let exact = column.alphabet().filter(|_| !self.case_insensitive).map(Alphabet::exact_bytes);
+                let exact = if self.case_insensitive { None } else { column.alphabet().map(Alphabet::exact_bytes) };
                 let has_case = |part: &[u8]| exact.is_none_or(|exact| part.iter().all(|&byte| exact.contains(byte)));
                 self.has_part(cuts, |part| has_case(part) && column.may_print(part))
             }

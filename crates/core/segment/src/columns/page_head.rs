@@ -60,7 +60,9 @@ impl<'a> PageHead<'a> {
         }
         if known.is_none() {
             page.check_texts()?;
-            if let Some(shared) = fields.offsets.filter(|_| page.columns.len() <= HeadOffsets::COLUMNS_MAX) {
+            if let Some(shared) = fields.offsets
+                && page.columns.len() <= HeadOffsets::COLUMNS_MAX
+            {
                 shared.get_or_init(|| HeadOffsets::clone(&page.columns.offsets));
             }
         }

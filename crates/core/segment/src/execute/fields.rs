@@ -24,7 +24,10 @@ impl OpenPage<'_> {
         selection: &mut Selection,
     ) -> Result<(), Fault> {
         let mut dropping = plan.tests.iter().filter(|test| test.listed.contains(&Outcome::Dropped)).peekable();
-        let Some(tests) = reader.label_tests().filter(|_| dropping.peek().is_some()) else { return Ok(()) };
+        let Some(tests) = reader.label_tests() else { return Ok(()) };
+        if dropping.peek().is_none() {
+            return Ok(());
+        }
         Mark::DictionaryTest.hit();
         // The exceptions are not known yet, so the rows that may be one are left alone.
         let may_be_whole = plan.exceptions.as_ref().map(|(codes, _)| self.codes().map(|of_rows| of_rows.flags(codes)));

@@ -245,10 +245,11 @@ impl<'a> OpenPage<'a> {
             _ => self.decode(head, count)?,
         };
         head.mark().hit();
-        let stored = match members.filter(|_| head.alphabet().is_some() && !matches!(head, ColumnHead::Objects { .. }))
-        {
-            Some(keys) => objects::only_keys(&stored, count, keys)?,
-            None => stored,
+        let stored = match members {
+            Some(keys) if head.alphabet().is_some() && !matches!(head, ColumnHead::Objects { .. }) => {
+                objects::only_keys(&stored, count, keys)?
+            }
+            _ => stored,
         };
         Ok(self.values(stored, head, page.fields.head.into()))
     }

@@ -44,7 +44,9 @@ pub(crate) fn groups(
         _ => GroupedRows { whole_rows: restored.len(), ..labels.groups(selection, reader)? },
     };
     rows.whole_rows = rows.whole_rows.max(searched);
-    if let Some(lengths) = plan.lengths.as_ref().filter(|_| !selection.is_empty()) {
+    if let Some(lengths) = plan.lengths.as_ref()
+        && !selection.is_empty()
+    {
         rows.samples = page.lengths(lengths, selection).map_err(fail)?.into_iter().map(|len| len as f64).collect();
     }
     Ok(rows)

@@ -20,7 +20,7 @@ pub(super) fn narrow(
     reader: &mut dyn FieldReader,
     selection: &mut Selection,
 ) -> Result<usize, SegmentError> {
-    let search = plan.profile.search.as_ref().filter(|_| !plan.terms.is_empty());
+    let search = if plan.terms.is_empty() { None } else { plan.profile.search.as_ref() };
     let Some((profile, searcher)) = search.zip(reader.searcher()) else { return Ok(0) };
     let metadata = read.chunks.iter().map(|_| None).collect();
     let mut search = PageSearch { plan, read, fetched, page, searcher, metadata, restored: 0 };

@@ -41,7 +41,10 @@ fn encode(mut timestamps: &[i64], bytes_max: usize) -> Option<Vec<u8>> {
     while let Some(&first) = timestamps.first() {
         let end = Histogram::minute(Timestamp(first)).0;
         // The first and the last minute that timestamps can express are incomplete.
-        let start = end.checked_sub(Histogram::INTERVAL_NS).filter(|_| end < i64::MAX)?;
+        let start = end.checked_sub(Histogram::INTERVAL_NS)?;
+        if end == i64::MAX {
+            return None;
+        }
         let rows = timestamps.iter().take_while(|&&timestamp| start < timestamp && timestamp <= end).count();
         let minute = end / Histogram::INTERVAL_NS;
         varint::put_i64(&mut out, minute - previous);

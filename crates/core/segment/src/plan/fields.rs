@@ -229,18 +229,21 @@ impl FieldUses {
                 Place::Member(member) => first_columns[member].clone(),
                 Place::Column(column, mut codes) => {
                     codes.retain(|code| doubtful.binary_search(code).is_ok());
-                    let head = head.as_ref().filter(|_| !codes.is_empty());
+                    let head = if codes.is_empty() { None } else { head.as_ref() };
                     head.map(|head| planner.inputs.column(head, column, &codes))
                 }
             };
-            let required = reader.label_tests().filter(|_| is_searched).and_then(|tests| tests.required(number));
+            let required =
+                if is_searched { reader.label_tests().and_then(|tests| tests.required(number)) } else { None };
             let required = required.map(|condition| Searched::new(condition, Goal::Narrow));
             tests.extend(read.map(|read| TestPlan { number, read, listed, required }));
         }
         tests.sort_by_key(|test| test.number);
 
         let (mut exceptions, mut prefilter, mut hashed_strings) = (None, None, None);
-        if let Some(head) = head.as_deref().filter(|_| !doubtful.is_empty()) {
+        if let Some(head) = head.as_deref()
+            && !doubtful.is_empty()
+        {
             Mark::DoubtfulShapes.hit_if(!members.is_empty());
             let (inputs, profile, mut shapes) = (&mut planner.inputs, reader.profile(), shapes);
             if let Some(exception) = &profile.exception {

@@ -249,7 +249,9 @@ impl Inputs {
         if let Some(head) = head {
             self.add_described(read, head, &mut chunks);
         }
-        if let Some(common) = self.common.as_ref().filter(|_| self.reads_codes) {
+        if let Some(common) = self.common.as_ref()
+            && self.reads_codes
+        {
             chunks.extend(common.codes.chunk);
         }
         if self.reads_timestamps {
@@ -287,7 +289,7 @@ impl Inputs {
             self.ranges.extend(parts.map(|part| start + part.start as u64..start + part.end as u64));
             return;
         }
-        let codes = head.codes_place.chunk.filter(|_| self.reads_codes);
+        let codes = if self.reads_codes { head.codes_place.chunk } else { None };
         let payloads = columns().filter_map(|column| head.columns.chunk_of(column)).map(|number| number as u32);
         chunks.extend(payloads.chain(codes).map(Column::Payload));
     }

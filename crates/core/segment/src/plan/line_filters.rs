@@ -57,7 +57,10 @@ impl LineFilterPlan {
         searches: Vec<(usize, SearchPlan)>,
         reader: &dyn FieldReader,
     ) -> Result<Option<Self>, SegmentError> {
-        let Some(filters) = reader.line_filters().filter(|_| !searches.is_empty()) else { return Ok(None) };
+        let Some(filters) = reader.line_filters() else { return Ok(None) };
+        if searches.is_empty() {
+            return Ok(None);
+        }
         let head = planner.head()?;
         let mut codes = planner.codes.clone();
         if searches.iter().all(|(number, _)| reader.profile().line_tests[*number].is_exact) {

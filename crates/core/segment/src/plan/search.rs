@@ -161,9 +161,10 @@ impl Searched {
                 let is_common = matches!(bytes[..], [byte] if COMMON_BYTES.contains(&byte));
                 // A line with a long literal also has its beginning.
                 let literal = Literal::new(&bytes[..bytes.len().min(LITERAL_BYTES_MAX)], *case_insensitive);
-                let Some(literal) = literal.filter(|_| !is_common || matches!(goal, Goal::Decide)) else {
+                let Some(literal) = literal else { return self.unknown() };
+                if is_common && !matches!(goal, Goal::Decide) {
                     return self.unknown();
-                };
+                }
                 let node = Node::Literal(self.literals.len());
                 self.literals.push(literal);
                 if bytes.len() > LITERAL_BYTES_MAX { Node::All(vec![node, self.unknown()]) } else { node }

@@ -140,7 +140,10 @@ impl TermPlanner<'_, '_, '_> {
         for (member, _) in &paths.members {
             let mut codes = planner.remaining(&member.codes);
             codes.retain(|&code| !paths.is_doubtful(code));
-            let Some(source) = member.sources.first().filter(|_| !codes.is_empty()) else { continue };
+            let Some(source) = member.sources.first() else { continue };
+            if codes.is_empty() {
+                continue;
+            }
             Mark::TermPaths.hit();
             let text = MemberText::new(member, &codes, head.as_deref(), &mut planner.inputs);
             let (text, (column, texts)) =

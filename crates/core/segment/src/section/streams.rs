@@ -166,7 +166,10 @@ impl StreamIndex {
 
     /// Returns the rows of the block that has the stream `number`.
     pub(crate) fn rows_around(&self, number: usize) -> Option<Range<u64>> {
-        let outline = self.root.outlines.get(number >> self.root.shift).filter(|_| number < self.root.streams)?;
+        let outline = self.root.outlines.get(number >> self.root.shift)?;
+        if number >= self.root.streams {
+            return None;
+        }
         Some(outline.origin.rows..outline.origin.rows + outline.rows)
     }
 

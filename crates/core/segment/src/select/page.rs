@@ -168,7 +168,7 @@ impl PageRead {
 
     /// Returns the head of a page of format 2, if it has shapes and its lines are read.
     pub(crate) fn read_shapes(&self) -> Option<&PlannedShapes> {
-        self.shapes.as_ref().filter(|_| self.reads_lines)
+        if self.reads_lines { self.shapes.as_ref() } else { None }
     }
 
     /// Returns the names of the selected streams' labels and of the planned metadata, sorted and distinct.

@@ -98,7 +98,7 @@ impl<W: Write> ObjectWriter<W> {
             chunks.put_numbers(Column::Arrivals, &arrivals, numbers, scratch, &mut self.packed)?;
         }
         // Filters and sketches get the encoded column too, because a dictionary has each value only once.
-        let mut filters = self.filters.as_mut().filter(|_| !section.is_draft);
+        let mut filters = if section.is_draft { None } else { self.filters.as_mut() };
         for (name, values) in page.metadata.columns() {
             scratch.clear();
             let encoded = chunk_encoding::put_values(scratch, values);
@@ -121,7 +121,7 @@ impl<W: Write> ObjectWriter<W> {
         let section = self.open.as_mut().expect("rows belong to a section");
         let page = &self.page;
         section.sketches.end_page(self.position - section.data_start);
-        let filters = self.filters.as_mut().filter(|_| !section.is_draft);
+        let filters = if section.is_draft { None } else { self.filters.as_mut() };
         section.is_verbatim &= filters.is_some() && !skald_model::escapes::may_hide_plain(&page.lines.bytes);
         if let Some(filters) = filters {
             filters.add(&page.lines, page.metadata.columns());
@@ -157,8 +157,20 @@ fn clear_unneeded_arrivals(page: &mut RowsAppender, before: Option<i64>, next: O
         let end = run.end as usize;
         let times = &page.timestamps[start..end];
         for i in 0..times.len() {
-            let left = if i > 0 { Some(times[i - 1]) } else { before.filter(|_| run_number == 0) };
-            let right = if i + 1 < times.len() { Some(times[i + 1]) } else { next.filter(|_| run_number == last_run) };
+            let left = if i > 0 {
+                Some(times[i - 1])
+            } else if run_number == 0 {
+                before
+            } else {
+                None
+            };
+            let right = if i + 1 < times.len() {
+                Some(times[i + 1])
+            } else if run_number == last_run {
+                next
+            } else {
+                None
+            };
             if left != Some(times[i]) && right != Some(times[i]) {
                 page.arrivals[start + i] = 0;
             }

@@ -63,24 +63,24 @@ impl<W: Write> ObjectWriter<W> {
             }
             page.chunks = writer.stored.chunks;
         }
-        let filters = match self.filters.as_mut().filter(|_| !is_draft) {
-            Some(filters) => filters.finish(self.position - data_start, |stripe| {
+        let filters = match self.filters.as_mut() {
+            Some(filters) if !is_draft => filters.finish(self.position - data_start, |stripe| {
                 self.out.write_all(stripe)?;
                 self.position += stripe.len() as u64;
                 Ok(())
             })?,
-            None => None,
+            _ => None,
         };
         if let Some((page, filters)) = pages.last_mut().zip(filters.as_ref()) {
             page.chunks.extend(filters.value_chunk());
         }
         // The stored size decides whether the histogram counts by stream or by service.
-        let histogram = match self.cells.as_mut().filter(|_| !is_draft) {
-            Some(cells) => {
+        let histogram = match self.cells.as_mut() {
+            Some(cells) if !is_draft => {
                 let codec = self.options.codec.for_numbers();
                 cells.finish(|block| self.compressor.stored_len(codec, block))?
             }
-            None => None,
+            _ => None,
         };
         let tables = section::Tables {
             group_ends: self.groups.ends(),

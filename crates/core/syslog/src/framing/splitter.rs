@@ -113,7 +113,8 @@ impl Splitter {
                     None
                 }
                 State::Uncounted { searched, is_skipped } => {
-                    self.uncounted(searched, is_skipped)?.filter(|_| !is_skipped)
+                    let line = self.uncounted(searched, is_skipped)?;
+                    if is_skipped { None } else { line }
                 }
             };
             if line.is_some() {

@@ -75,7 +75,9 @@ fn field<'a>(message: &mut Message<'a>, position: usize) -> Option<&'a [u8]> {
     let is_name = !is_uptime && !name.contains('/');
     if message.hostname.is_none() && (is_name && host::is_name(name) || host::is_compound(name)) {
         message.hostname = Some(name);
-    } else if let Some((tag, _)) = tokens::tag(input).filter(|_| is_name) {
+    } else if let Some((tag, _)) = tokens::tag(input)
+        && is_name
+    {
         (message.app_name, message.proc_id) = (Some(tag.name), tag.proc_id);
     }
     let rest = rest.trim_ascii_start();

@@ -60,8 +60,8 @@ fn tag<'a>(message: &Message<'a>) -> Option<Message<'a>> {
         return None;
     }
     let input = message.text.trim_ascii_start();
-    if let Some((severity, rest)) =
-        host::after_severity(input).filter(|_| message.hostname.is_some_and(host::is_compound))
+    if let Some((severity, rest)) = host::after_severity(input)
+        && message.hostname.is_some_and(host::is_compound)
     {
         return tag_at(&Message { severity: message.severity.or(Some(severity)), ..*message }, rest);
     }
@@ -73,7 +73,10 @@ fn tag<'a>(message: &Message<'a>) -> Option<Message<'a>> {
     };
     // After a host, a process id shows the tag even behind an unknown word, such as ESXi's `In(166)`.
     tag_at(message, input).or_else(|| {
-        let (_, rest) = tokens::word(input).filter(|_| message.hostname.is_some())?;
+        let (_, rest) = tokens::word(input)?;
+        if message.hostname.is_none() {
+            return None;
+        }
         tokens::name_before_process_id(rest)?;
         tag_at(message, rest)
     })

@@ -84,7 +84,7 @@ fn without_suffix<'a>(source: &'a str, suffix: &str) -> &'a str {
 /// Uppercases a character. As in Go, it is unchanged if its upper case has several characters.
 fn upper_char(c: char) -> char {
     let mut upper = c.to_uppercase();
-    upper.next().filter(|_| upper.next().is_none()).unwrap_or(c)
+    if upper.len() == 1 { upper.next().unwrap_or(c) } else { c }
 }
 
 /// Uppercases a string.

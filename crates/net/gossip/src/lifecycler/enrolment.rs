@@ -54,7 +54,8 @@ impl Enrolment {
             let keeper = (&mut self.task).await.ok()?;
             // The WAL ends here, so a cold start can tell any earlier snapshot of it.
             let wal_position = keeper.registration.record.lock().wal_position;
-            let last = keeper.wanted().filter(|_| holds_rows).map(|record| Instance { wal_position, ..record });
+            let last =
+                if holds_rows { keeper.wanted().map(|record| Instance { wal_position, ..record }) } else { None };
             keeper.write(last.as_ref()).await.ok()
         };
         if timeout(BUCKET_WAIT, last_change).await.ok().flatten().is_none() {

@@ -101,7 +101,7 @@ impl NodeDelegate for Exchange {
         let (framing, _) = encoded_len(Bytes::new());
         let room = limit.saturating_sub(framing + 8).min(MESSAGE_BYTES_MAX).saturating_sub(SENDER_BYTES_MAX);
         // Changes that would be lost must not count as sent.
-        let outbox = self.shared.outbox.as_ref().filter(|_| !self.peers.packets_are_lost());
+        let outbox = if self.peers.packets_are_lost() { None } else { self.shared.outbox.as_ref() };
         let is_sent_anyway = limit < self.empty_packet_bytes.fetch_max(limit, Ordering::Relaxed);
         let now_ms = self.shared.now_ms();
         let outbox = outbox.filter(|outbox| is_sent_anyway || outbox.is_due(now_ms));

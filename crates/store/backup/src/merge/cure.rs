@@ -131,7 +131,7 @@ pub(super) async fn remove_replaced(
             merged.faults.push(Fault { key: key.clone(), reason: reason.to_owned() });
         } else if !replaced.is_empty() {
             merged.cured.insert(key.clone());
-            let loss = live.content.root().loss(&LossSubject::Object(key.clone())).filter(|_| left.is_empty());
+            let loss = if left.is_empty() { live.content.root().loss(&LossSubject::Object(key.clone())) } else { None };
             change.losses.extend(loss.map(|loss| loss.with_state(LossState::Healed, now)));
         }
     }

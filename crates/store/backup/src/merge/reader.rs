@@ -53,7 +53,7 @@ impl SectionReader {
         Ok(Self {
             object,
             pages: pages.into_iter(),
-            unfolded: index.ok().filter(|_| section.level == Level::FLUSHED),
+            unfolded: if section.level == Level::FLUSHED { index.ok() } else { None },
             requests,
             undeleted,
             retained,

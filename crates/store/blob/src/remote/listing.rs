@@ -17,7 +17,7 @@ impl Remote {
         let mut page_token = None;
         while listing.found.len() < limit {
             let options = PaginatedListOptions {
-                offset: start_after.map(str::to_owned).filter(|_| page_token.is_none()),
+                offset: if page_token.is_some() { None } else { start_after.map(str::to_owned) },
                 max_keys: Some((limit - listing.found.len()).min(LIST_PAGE_KEYS_MAX)),
                 page_token: page_token.take(),
                 ..PaginatedListOptions::default()

@@ -24,7 +24,7 @@ pub(super) fn provider(
     let variable = |key| environment.get_config_value(&key);
     let mut own = keys.map(|(key_id, secret_key)| {
         let is_theirs = variable(AmazonS3ConfigKey::AccessKeyId).as_ref() == Some(&key_id);
-        let theirs = || variable(AmazonS3ConfigKey::Token).filter(|_| is_theirs);
+        let theirs = || if is_theirs { variable(AmazonS3ConfigKey::Token) } else { None };
         AwsCredential { token: config.session_token.clone().or_else(theirs), key_id, secret_key }
     });
     let has_web_identity = variable(AmazonS3ConfigKey::WebIdentityTokenFile).is_some();

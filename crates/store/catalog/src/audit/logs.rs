@@ -54,7 +54,10 @@ impl Catalog {
     ) -> Result<Option<Loss>, CatalogError> {
         let last = *unlisted.end();
         let first = unlisted.find(|&seq| !is_given_up(root, &keys::log_key(writer, seq)));
-        let Some(first) = first.filter(|_| !root.ended.contains(writer)) else { return Ok(None) };
+        let Some(first) = first else { return Ok(None) };
+        if root.ended.contains(writer) {
+            return Ok(None);
+        }
         let key = keys::log_key(writer, first);
         // The listing of a directory can miss an object that is created meanwhile.
         match self.has_object(&key).await {

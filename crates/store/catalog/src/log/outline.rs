@@ -141,10 +141,10 @@ impl Catalog {
         let last = registration.last_outline_seq();
         let is_known =
             position.seq <= last || watermark.is_some_and(|it| position.seq <= it.seq && it.outline_seq <= last);
-        Ok(registration
-            .extents_at(position.seq)
-            .filter(|_| is_known)
-            .map_or_else(|| vec![Extent::UNKNOWN], <[Extent]>::to_vec))
+        Ok(match registration.extents_at(position.seq) {
+            Some(extents) if is_known => extents.to_vec(),
+            _ => vec![Extent::UNKNOWN],
+        })
     }
 
     async fn registration(&self, writer: &Writer) -> Result<Registration, CatalogError> {

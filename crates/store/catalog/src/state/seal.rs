@@ -43,7 +43,10 @@ pub fn decode_seal(bytes: &[u8]) -> Result<LogPosition, FormatError> {
     let mut reader = ENVELOPE.open(bytes)?;
     let writer = reader.str().and_then(Writer::new);
     let position = writer.zip(reader.u64()).map(|(writer, seq)| LogPosition { writer, seq });
-    position.filter(|_| reader.remaining() == 0).ok_or_else(|| ENVELOPE.malformed("position"))
+    match position {
+        Some(position) if reader.remaining() == 0 => Ok(position),
+        _ => Err(ENVELOPE.malformed("position")),
+    }
 }
 
 #[cfg(test)]

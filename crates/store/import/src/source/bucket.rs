@@ -115,7 +115,7 @@ impl Client {
         after: Option<&str>,
     ) -> Result<(Vec<BlobMeta>, Option<String>)> {
         let mut files = self.list(bucket, prefix, after, LIST_KEYS).await?;
-        let mut next = files.last().filter(|_| files.len() == LIST_KEYS).map(|last| last.key.clone());
+        let mut next = if files.len() == LIST_KEYS { files.last().map(|last| last.key.clone()) } else { None };
         if let Some((name, _)) = next.as_deref().and_then(|key| key.strip_prefix(prefix)?.split_once('/')) {
             let folder = format!("{prefix}{name}/");
             // `0` is the character after the slash.

@@ -158,7 +158,10 @@ impl Target<'_> {
         let mut lines = QUERY_LINES_MAX;
         while let Err(error) = self.query(Range { end: range.start + 1, ..range }, lines.get()).await {
             let is_refused = error.downcast_ref::<ServerError>().is_some_and(|it| it.code == ErrorCode::EntriesLimit);
-            lines = NonZeroU64::new(lines.get() / 5).filter(|_| is_refused).ok_or(error)?;
+            if !is_refused {
+                return Err(error);
+            }
+            lines = NonZeroU64::new(lines.get() / 5).ok_or(error)?;
         }
         Ok(lines)
     }

@@ -85,7 +85,9 @@ pub(super) async fn count(session: &Session, log: &LogExpr, range: Range, sample
     if !lookback.is_zero() && range.start < session::now().saturating_sub(lookback.as_nanos()) {
         count.gap = Some(format!("queries reach back only {lookback} (limits_config.max_query_lookback)"));
     }
-    if let Some(gap) = count.gap.as_ref().filter(|_| count.lines == 0) {
+    if let Some(gap) = count.gap.as_ref()
+        && count.lines == 0
+    {
         bail!("{gap}");
     }
     Ok(count)

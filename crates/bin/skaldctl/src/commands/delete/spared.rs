@@ -29,7 +29,10 @@ impl Spared {
         self.lines = shown.map_err(|failure| error::text(&failure)).and_then(|shown| {
             let lines = shown.lines.saturating_sub(covered.lines);
             // With a gap in a count, 0 would pass for a complete erasure.
-            shown.gap.or_else(|| covered.gap.clone()).filter(|_| lines == 0).map_or(Ok(lines), Err)
+            match shown.gap.or_else(|| covered.gap.clone()) {
+                Some(gap) if lines == 0 => Err(gap),
+                _ => Ok(lines),
+            }
         });
     }
 
@@ -38,7 +41,7 @@ impl Spared {
     }
 
     pub(super) fn query(&self) -> Option<&str> {
-        self.query.as_deref().filter(|_| self.lines != Ok(0))
+        if self.lines == Ok(0) { None } else { self.query.as_deref() }
     }
 
     /// Returns the lines of the report, which are none if nothing is spared.

@@ -95,7 +95,10 @@ impl Streams {
 
     /// Returns the address of the lines on the search `page`, unless all were verbatim.
     pub(super) fn link(&self, mut page: Url, tenant: Option<&str>) -> Option<Url> {
-        let (first, last) = self.times.filter(|_| self.files > 0)?;
+        let (first, last) = self.times?;
+        if self.files == 0 {
+            return None;
+        }
         let below = regex::escape(&self.common_path.to_string_lossy()) + ".*";
         let query =
             if self.given.is_empty() { format!("{{{FILENAME}=~{}}}", quote(&below)) } else { self.given.to_string() };

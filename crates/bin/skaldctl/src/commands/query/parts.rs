@@ -41,7 +41,10 @@ pub(crate) async fn run(session: &Session, args: &QueryArgs, range: Range) -> an
         if file.is_none() || *merge_parts {
             terminal::stdout().write_all(&text).map_err(mark_closed_output)?;
         }
-        if let Some(file) = file.filter(|_| *merge_parts && !keep_parts) {
+        if let Some(file) = file
+            && *merge_parts
+            && !keep_parts
+        {
             fs::remove_file(&file).with_context(|| format!("cannot remove {}", file.display()))?;
         }
     }

@@ -15,7 +15,8 @@ pub(crate) fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<()> {
     let selector = if args.query.trim_start().starts_with('{') { "" } else { "{} " };
     let text = format!("{selector}{}", args.query);
     // After the added selector, a metric query would pass for words.
-    let plain = PlainSearch::of(&text).filter(|_| !session.is_logcli && PlainSearch::of(&args.query).is_some());
+    let plain =
+        if !session.is_logcli && PlainSearch::of(&args.query).is_some() { PlainSearch::of(&text) } else { None };
     let logql = plain.map_or_else(|| text.clone(), |plain| plain.to_logql(""));
     let query = parse_log_selector_allow_empty(&logql).map_err(|error| error.with_hint(&logql))?;
     let mut printer = Printer::to_stdout(session, &args.output);

@@ -68,7 +68,7 @@ fn located(field: Field<'_>, is_string: bool, shape: &Outline, wanted: &Wanted) 
     let Field { mut name, value, parser, .. } = field;
     let container = marks_in(value).find(|(slot, _)| shape.slots.get(*slot).is_some_and(|kind| kind.is_object));
     // The mark of an object is also its only key. A wrapped line has no containers in slots.
-    let container = container.filter(|_| is_string);
+    let container = if is_string { container } else { None };
     if container.as_ref().is_some_and(|(slot, _)| !shape.slots[*slot].is_array) {
         name = name.get(..name.len().checked_sub("_".len() + value.len())?)?;
     }

@@ -146,7 +146,9 @@ impl Term {
 
     /// Returns whether a row passes, given its line and the findings in its other parts.
     pub fn passes(&self, line: &[u8], mut found: Findings, buffers: &mut Buffers) -> bool {
-        if let Some(field) = self.field.as_ref().filter(|_| !found.has(Findings::VALUE)) {
+        if let Some(field) = self.field.as_ref()
+            && !found.has(Findings::VALUE)
+        {
             if !found.has(Findings::TEXT) && !field.may_be_in(line, &mut buffers.folded) {
                 return false;
             }
@@ -206,7 +208,7 @@ impl Term {
         let needles = self.texts.needles();
         let (mut sure, mut doubtful) = (Vec::new(), Vec::new());
         for needle in needles {
-            let literal = Spelling::sufficient(needle).filter(|_| needles.len() <= SEARCHED_TEXTS_MAX);
+            let literal = if needles.len() <= SEARCHED_TEXTS_MAX { Spelling::sufficient(needle) } else { None };
             doubtful.push(if literal.is_some() { spelling.of_escaped(needle) } else { spelling.of_needle(needle) });
             sure.extend(literal);
         }

@@ -112,9 +112,9 @@ impl<'a> Integers<'a> {
         let (mut numbers, transform, before) = match self {
             Self::Packed { transform, before, payload } => {
                 let bytes = payloads.load(payload)?;
-                let numbers = match positions.filter(|_| *transform == Transform::None) {
-                    Some(positions) => packed::take_at(&bytes, count, positions),
-                    None => packed::take(&bytes, count),
+                let numbers = match positions {
+                    Some(positions) if *transform == Transform::None => packed::take_at(&bytes, count, positions),
+                    _ => packed::take(&bytes, count),
                 };
                 (numbers.ok_or(MALFORMED)?, transform, before)
             }

@@ -205,7 +205,7 @@ impl<'p, 'a> PageOutline<'p, 'a> {
         let rows: usize = entry.codes.iter().map(|&code| self.code_rows[usize::from(code)]).sum();
         let is_own = rows == self.sizes.cells[column] || self.head.columns[column].is_constant();
         let in_pool = if self.head.columns.is_pooled(column) { self.sizes.in_pool[column] } else { 0 };
-        Some(ColumnLocation { in_pool, ..self.head.located(column).filter(|_| is_own)? })
+        if is_own { Some(ColumnLocation { in_pool, ..self.head.located(column)? }) } else { None }
     }
 
     pub(crate) fn common(&self) -> Option<CommonColumns> {

@@ -100,7 +100,7 @@ pub(crate) fn integer(text: &[u8]) -> Option<i64> {
         [b'1'..=b'9', ..] => digits.len() <= 19 && digits.iter().all(u8::is_ascii_digit),
         _ => false,
     };
-    std::str::from_utf8(text).ok().filter(|_| canonical)?.parse().ok()
+    if canonical { std::str::from_utf8(text).ok()?.parse().ok() } else { None }
 }
 
 fn digit(byte: u8) -> Option<u8> {

@@ -79,7 +79,7 @@ impl FilterPlan {
         page_bytes: u64,
     ) -> Option<Self> {
         let header = section.header;
-        let column = |name: &str| (section.key_number)(name).filter(|_| header.value_bytes() > 0);
+        let column = |name: &str| if header.value_bytes() > 0 { (section.key_number)(name) } else { None };
         let test = KeyTest::new(condition, &Selectivity::new(&header, &pages)).with_values(metadata, column);
         if matches!(test, KeyTest::Maybe) {
             return None;

@@ -78,9 +78,11 @@ impl Masker {
             // Without branches, because neighbours and lengths are unpredictable.
             room[filled] = JOINT;
             filled += usize::from(before.is_ascii_digit() | (before == b'_'));
-            match text[start..].first_chunk::<COPIED_BYTES>().filter(|_| end - start <= COPIED_BYTES) {
-                Some(bytes) => room[filled..filled + COPIED_BYTES].copy_from_slice(bytes),
-                None => room[filled..filled + end - start].copy_from_slice(&line[start..end]),
+            match text[start..].first_chunk::<COPIED_BYTES>() {
+                Some(bytes) if end - start <= COPIED_BYTES => {
+                    room[filled..filled + COPIED_BYTES].copy_from_slice(bytes)
+                }
+                _ => room[filled..filled + end - start].copy_from_slice(&line[start..end]),
             }
             filled += end - start;
             room[filled] = JOINT;

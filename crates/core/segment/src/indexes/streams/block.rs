@@ -71,7 +71,8 @@ impl StreamBlock {
         if let Some(block) = &self.stored_texts {
             let content = block.content()?;
             let mut reader = Reader::new(&content);
-            texts = Texts::take(&content, &mut reader).filter(|_| reader.remaining() == 0);
+            let taken = Texts::take(&content, &mut reader);
+            texts = if reader.remaining() == 0 { taken } else { None };
         }
         texts.filter(|texts| texts.len() == self.codes.local_texts).ok_or(Fault::Malformed("texts of streams"))
     }

@@ -85,7 +85,9 @@ impl Streams {
         all.sort_by_cached_key(TestResults::has_local);
         let mut selected = self.all();
         for mut results in all {
-            if let Some([only]) = results.test.values.filter(|_| !results.of_missing) {
+            if let Some([only]) = results.test.values
+                && !results.of_missing
+            {
                 selected = self.near_value(selected, only, results.has_local());
             }
             selected = selected.filter(|number| {

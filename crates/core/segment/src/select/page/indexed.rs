@@ -101,7 +101,7 @@ impl PageRead {
     ) -> RowSet {
         let (parts, needs_all) = match tree {
             SearchTree::Term(term) => {
-                let in_lines = hits.of_term(*term).filter(|_| !wanted || !may_be_beside_lines(*term));
+                let in_lines = if !wanted || !may_be_beside_lines(*term) { hits.of_term(*term) } else { None };
                 let Some(mut rows) = in_lines.cloned() else { return RowSet::uniform(self.rows, true) };
                 if !wanted {
                     rows.invert(self.rows);

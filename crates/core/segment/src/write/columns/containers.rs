@@ -163,7 +163,10 @@ fn whole_container(line: &[u8], start: usize, has_objects: bool) -> Option<Found
 ///
 /// Queries tell from the key whether they read into it. The key of an object must therefore pass unchanged into labels.
 fn place(line: &[u8], start: usize, depth: u32) -> Option<u64> {
-    let before = line[..start].trim_ascii_end().strip_suffix(b"\":").filter(|_| depth <= DEPTH_MAX)?;
+    let before = line[..start].trim_ascii_end().strip_suffix(b"\":")?;
+    if depth > DEPTH_MAX {
+        return None;
+    }
     let quote = match line[start] {
         b'[' => before.iter().rposition(|&byte| byte == b'"' || byte == b'\\')?,
         _ => before.iter().rposition(|&byte| !byte.is_ascii_alphanumeric() && byte != b'_')?,

@@ -94,7 +94,9 @@ impl<'l> Columns<'l> {
         let mut gathered = Vec::new();
         for (slot, (key, &constant)) in shape.keys.iter().zip(constants).enumerate() {
             written.extend_from_slice(text.before(slot));
-            if let Some(constant) = constant.filter(|_| may_become_text(text, slot)) {
+            if let Some(constant) = constant
+                && may_become_text(text, slot)
+            {
                 written.extend_from_slice(constant);
                 continue;
             }

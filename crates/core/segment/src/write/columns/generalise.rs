@@ -115,7 +115,10 @@ pub(super) fn generalise(skeletons: &[Skeleton<'_>], page_rows: usize) -> Vec<Ge
     for number in rare {
         let skeleton = &skeletons[number];
         let longest = beginnings(skeleton).take_while(|(hash, _)| shared[hash] >= shared_min).last();
-        fates[number] = longest.filter(|_| !are_stray).map_or(General::Uncut, |(_, len)| with_rest(skeleton, len));
+        fates[number] = match longest {
+            Some((_, len)) if !are_stray => with_rest(skeleton, len),
+            _ => General::Uncut,
+        };
     }
     fates
 }

@@ -85,7 +85,10 @@ impl<'a> Sequence<'a> {
     /// Returns the integers or their differences, whichever are smaller.
     pub(super) fn of(integers: impl Into<Cow<'a, [u64]>>) -> Self {
         let plain = Self::new(Transform::None, 0, integers.into());
-        let Some(&first) = plain.numbers.first().filter(|_| plain.size > SMALL_BYTES) else { return plain };
+        let Some(&first) = plain.numbers.first() else { return plain };
+        if plain.size <= SMALL_BYTES {
+            return plain;
+        }
         let later = plain.numbers.windows(2).map(|pair| zigzag(pair[1].wrapping_sub(pair[0]) as i64));
         let differences = Self::new(Transform::Differences, first, [0].into_iter().chain(later).collect());
         if is_clearly_less(differences.size, plain.size) { differences } else { plain }

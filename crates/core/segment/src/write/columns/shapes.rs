@@ -150,7 +150,7 @@ impl Classes {
                 General::Other { text, sources } => (Some(&text[..]), Some(Values::Other(sources.clone()))),
                 General::Uncut => (None, None),
             };
-            write(structures, class.structure.filter(|_| class.rows > 0), skeleton, &mut written)?;
+            write(structures, if class.rows > 0 { class.structure } else { None }, skeleton, &mut written)?;
             Some(Plan { number: texts.number(&written)?.0, message })
         });
         plans.collect()
@@ -180,9 +180,9 @@ fn write(structures: &Structures, structure: Option<u32>, skeleton: Option<&[u8]
     out.push(shape.kind as u8);
     for (number, slot) in shape.slots.iter().enumerate() {
         out.extend_from_slice(shape.before(number));
-        match skeleton.filter(|_| structures.messages[structure] == Some(number)) {
-            Some(skeleton) => out.extend_from_slice(skeleton),
-            None => out.extend([MARK, slot.ending.to_byte()]),
+        match skeleton {
+            Some(skeleton) if structures.messages[structure] == Some(number) => out.extend_from_slice(skeleton),
+            _ => out.extend([MARK, slot.ending.to_byte()]),
         }
     }
     out.extend_from_slice(shape.after());

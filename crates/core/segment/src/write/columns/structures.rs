@@ -102,7 +102,8 @@ impl Structures {
         }
         let parsed = self.parse(detail, line, start);
         if let RowStructure::Keyed { structure, .. } = parsed
-            && let Some(shape) = self.shapes.get(structure as usize).filter(|_| self.rows[structure as usize] > 1)
+            && let Some(shape) = self.shapes.get(structure as usize)
+            && self.rows[structure as usize] > 1
         {
             self.matchers[structure as usize].get_or_insert_with(|| Matcher::new(&shape));
             self.recent.rotate_right(1);
@@ -161,8 +162,10 @@ impl Structures {
 
     /// Returns the slot with the longest strings that are prose and hardly repeat, in the rows with these `firsts` cells.
     fn message(&self, structure: usize, firsts: &[usize], lines: &[u8]) -> Option<usize> {
-        let shape =
-            self.shapes.get(structure).filter(|_| firsts.len() >= MESSAGE_ROWS_MIN && self.is_json(structure))?;
+        let shape = self.shapes.get(structure)?;
+        if firsts.len() < MESSAGE_ROWS_MIN || !self.is_json(structure) {
+            return None;
+        }
         let values = |slot: usize| firsts.iter().map(move |first| text(lines, self.cells[first + slot]));
         let strings = (0..shape.slots.len()).filter(|&slot| shape.slots[slot].ending == Ending::Quoted);
         let lengths = strings.map(|slot| (values(slot).map(<[u8]>::len).sum::<usize>(), slot));

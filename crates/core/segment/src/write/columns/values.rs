@@ -177,7 +177,10 @@ fn put_numbers(texts: &[&[u8]], out: &mut Output<'_>) -> Result<bool, WriteError
         Some(numbers) => (fraction.unwrap_or(0), 0, Some(numbers)),
         None => (0, width, all(inner.map(|text| padded(text?, width)))),
     };
-    let Some(numbers) = numbers.filter(|_| prefix + suffix <= LISTED_BYTES_MAX) else { return Ok(false) };
+    let Some(numbers) = numbers else { return Ok(false) };
+    if prefix + suffix > LISTED_BYTES_MAX {
+        return Ok(false);
+    }
     let (least, greatest) = bounds(&numbers);
     out.head.push(NUMBERS);
     varint::put_bytes(&mut out.head, &first[..prefix]);
@@ -215,7 +218,10 @@ fn identifiers(texts: &[&[u8]]) -> Option<(usize, u8)> {
         return None;
     }
     let prefix = typed::affix_lens(texts, |byte| byte.is_ascii_alphanumeric()).0;
-    let kind = typed::identifier_kind(&first[prefix..]).filter(|_| prefix <= LISTED_BYTES_MAX)?;
+    let kind = typed::identifier_kind(&first[prefix..])?;
+    if prefix > LISTED_BYTES_MAX {
+        return None;
+    }
     texts.iter().all(|text| typed::identifier_kind(&text[prefix..]) == Some(kind)).then_some((prefix, kind))
 }
 

@@ -54,7 +54,7 @@ impl OrderedRequest {
     /// Compiles the request for `task`. The consumer moves `horizon` as its result fills. CPU-bound.
     pub(crate) fn new(task: &LogTask, scope: &Scope, horizon: Arc<Horizon>) -> Self {
         // Without filters the first rows fill the limit, however large the range is.
-        let bytes_max = task.bytes_max.filter(|_| !scope.takes_every_row());
+        let bytes_max = if scope.takes_every_row() { None } else { task.bytes_max };
         Self { limit: task.limit, bytes_max, horizon, filter: scope.pushed_down().and_then(ColumnFilter::of) }
     }
 }

@@ -182,7 +182,10 @@ fn choose_pages<S: Survey>(
         consumer.stored_bytes += page_bytes(page.plan());
         consumer.sampled |= weight == 0.0;
         // Heads are in the index, so they cost no fetch.
-        if let Some(sink) = consumer.survey.sketch_sink().filter(|_| weight == 0.0 && as_columns(page)) {
+        if let Some(sink) = consumer.survey.sketch_sink()
+            && weight == 0.0
+            && as_columns(page)
+        {
             time_slice.check()?;
             page.plan().listed_values(sink);
         }

@@ -143,7 +143,10 @@ impl Content<'_> {
 
     /// Returns [`pb::FreshnessOutcome::fingerprint`]. It misses removed rows, so it is no validator.
     fn newest_commits(&self, (from, to): TimeRange) -> Option<u64> {
-        let cut = self.retention_cut((from, to)).filter(|_| !self.memory.times.overlaps((from, to)))?;
+        let cut = self.retention_cut((from, to))?;
+        if self.memory.times.overlaps((from, to)) {
+            return None;
+        }
         let mut sources = CommitVector::new();
         for section in self.sections.iter().filter(|section| section.overlaps(from, to)) {
             sources.merge(&section.sources);
@@ -155,6 +158,10 @@ impl Content<'_> {
 
     /// Returns `None` while rows of these times are expiring continuously, or are beyond the lookback.
     fn retention_cut(&self, (from, to): TimeRange) -> Option<u64> {
-        self.attempt.storage.retention.cut(from, to, self.attempt.now).filter(|_| from >= self.attempt.lookback_start())
+        if from >= self.attempt.lookback_start() {
+            self.attempt.storage.retention.cut(from, to, self.attempt.now)
+        } else {
+            None
+        }
     }
 }

@@ -214,7 +214,10 @@ impl Cursor<'_> {
         let (first, count) = self.lookup.unit.stripes_of(table);
         let extent = first + stripe::number_of(table, key, count) as usize;
         let found = self.lookup.stripes.binary_search_by_key(&extent, |(extent, _)| *extent);
-        let Some(at) = found.ok().filter(|_| count > 0) else { return true };
+        let Ok(at) = found else { return true };
+        if count == 0 {
+            return true;
+        }
         let (_, stripe) = self.lookup.stripes[at];
         self.rests[at].get(..stripe.share(size)).is_none_or(|share| stripe.may_have(size, share, key))
     }

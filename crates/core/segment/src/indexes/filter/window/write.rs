@@ -51,7 +51,7 @@ impl UnitWriter {
     pub(crate) fn add(&mut self, id: u64, filters: Option<SectionFilters<'_>>) {
         assert!(self.sections.last().is_none_or(|&last| last < id), "sections come in ascending order");
         self.sections.push(id);
-        let filters = filters.filter(|_| self.header.bytes() + self.label_bytes < COLLECTED_BYTES_MAX);
+        let filters = if self.header.bytes() + self.label_bytes < COLLECTED_BYTES_MAX { filters } else { None };
         let labels = filters.as_ref().and_then(|filters| write::of_labels(&filters.label_values));
         let Some((filters, labels)) = filters.zip(labels) else { return self.header.add_unknown() };
         self.header.add(&filters, &labels.0.pages[0]);

@@ -127,7 +127,7 @@ impl FoundStreams {
             }
             Self::Sizes { uses, chunks, by } => {
                 *chunks += u64::from(presences.iter().any(|presence| presence.is_listed));
-                (uses.len(), by.clone().filter(|_| replica.is_none()))
+                (uses.len(), if replica.is_none() { by.clone() } else { None })
             }
         };
         let make_room = |more: usize| reservation.grow_to((listed + more) as u64 * LISTED_STREAM_BYTES);

@@ -43,7 +43,7 @@ impl OrderedRead {
     pub(super) fn test(&self, page: &mut Page<Candidates>, precision: Precision) -> Result<Reply<Tested>, Failure> {
         let passes_all = self.passes_all();
         let condition = if passes_all { &LineCondition::Always } else { &*page.source.condition };
-        if let Some(filter) = self.request.filter.as_ref().filter(|_| !passes_all) {
+        if !passes_all && let Some(filter) = self.request.filter.as_ref() {
             return filter.test(&mut page.reader, condition, precision);
         }
         Ok(page.reader.ask(&mut Matches { condition, precision })?.map(|MatchingRows { searched, rows }| Tested {

@@ -125,9 +125,9 @@ async fn sums_of(attempt: &Attempt, mut sections: Vec<&Listed>) -> (Vec<Arc<RowS
 
     let (mut sums, mut unsummed) = (Vec::new(), Vec::new());
     for (rank, section) in sections.into_iter().enumerate() {
-        match cached(section).flatten().filter(|_| rank < SECTIONS_MAX) {
-            Some(own) => sums.push(own),
-            None => unsummed.push(section.1.times()),
+        match cached(section).flatten() {
+            Some(own) if rank < SECTIONS_MAX => sums.push(own),
+            _ => unsummed.push(section.1.times()),
         }
     }
     (sums, TimeSet::union(unsummed))
