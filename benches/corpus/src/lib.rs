@@ -6,13 +6,12 @@
 
 mod grammar;
 mod pods;
-mod random;
 mod sources;
 
 use std::fmt::Write;
 
 pub use pods::Pods;
-pub use random::Random;
+pub use skald_effort::Random;
 pub use sources::{Entry, Sources, Stream};
 
 const METHODS: [&str; 5] = ["GET", "GET", "GET", "POST", "PUT"];

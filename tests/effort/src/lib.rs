@@ -1,10 +1,14 @@
-//! Scales the number of cases in randomized tests.
+//! Scales the number of cases in randomized tests, and has their generator, [`Random`].
 //!
 //! `cargo xtask test --long` sets the variable [`LONG`] to 10. For one crate, run `SKALD_TEST_LONG=10 cargo test -p
 //! <crate>`. Seeds count up from 0, so a long run starts with the cases of a short one. `cargo xtask release-check`
-//! sets [`FIRST_SEED`] to try others.
+//! and `cargo xtask simulate` set [`FIRST_SEED`] to try others.
+
+mod random;
 
 use std::ops::Range;
+
+pub use random::Random;
 
 /// Environment variable with the multiplier, which defaults to 1.
 pub const LONG: &str = "SKALD_TEST_LONG";

@@ -3,6 +3,7 @@
 
 use std::env;
 
+use skald_effort::Random;
 use skald_fuzz_corpus::{TARGETS, seeds};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -34,31 +35,21 @@ const HTTP_WORDS: [&str; 20] = [
     "GET //x HTTP/1.1\r\n\r\n",
 ];
 
-/// A deterministic sequence of random numbers.
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, end: usize) -> usize {
-        self.0 = xxh3_64(&self.0.to_le_bytes());
-        (self.0 % end as u64) as usize
-    }
-}
-
 /// Applies one change. Most keep the length, because the formats locate their parts by offsets.
 fn mutate(bytes: &mut Vec<u8>, random: &mut Random) {
     if bytes.is_empty() {
         return;
     }
-    let (at, other) = (random.below(bytes.len()), random.below(bytes.len()));
-    let (edge, width) = (EDGES[random.below(EDGES.len())], 1 << random.below(4));
-    let patch = match random.below(16) {
-        0..3 => vec![bytes[at] ^ 1 << random.below(8)],
-        3..5 => vec![bytes[at].wrapping_add(random.below(17) as u8).wrapping_sub(8)],
-        5 => vec![random.below(256) as u8],
+    let (at, other) = (random.index(bytes.len()), random.index(bytes.len()));
+    let (edge, width) = (EDGES[random.index(EDGES.len())], 1 << random.index(4));
+    let patch = match random.index(16) {
+        0..3 => vec![bytes[at] ^ 1 << random.index(8)],
+        3..5 => vec![bytes[at].wrapping_add(random.index(17) as u8).wrapping_sub(8)],
+        5 => vec![random.index(256) as u8],
         6..8 => edge.to_be_bytes()[8 - width..].to_vec(),
         8..10 => edge.to_le_bytes()[..width].to_vec(),
         10..12 => varint(edge),
-        12..14 => bytes[other..].iter().copied().take(random.below(40)).collect(),
+        12..14 => bytes[other..].iter().copied().take(random.index(40)).collect(),
         14 => return drop(bytes.drain(at.min(other)..at.max(other))),
         _ => return drop(bytes.splice(at..at, varint(edge))),
     };
@@ -71,9 +62,9 @@ fn mutate_http(bytes: &mut Vec<u8>, random: &mut Random) {
     if delimiters.is_empty() {
         return;
     }
-    let at = delimiters[random.below(delimiters.len())];
-    let word = HTTP_WORDS[random.below(HTTP_WORDS.len())].bytes();
-    match random.below(4) {
+    let at = delimiters[random.index(delimiters.len())];
+    let word = HTTP_WORDS[random.index(HTTP_WORDS.len())].bytes();
+    match random.index(4) {
         0 => drop(bytes.splice(at..at, word)),
         1 => drop(bytes.splice(at + 1..at + 1, word)),
         2 => drop(bytes.drain(at..=at)),
@@ -96,8 +87,8 @@ fn run(target: &str, mutations: u64, mutate: fn(&mut Vec<u8>, &mut Random)) {
     for (_, name, seed) in seeds {
         for number in 0..mutations {
             let mut bytes = seed.clone();
-            let random = &mut Random(xxh3_64(&seed) ^ number);
-            (0..=random.below(4)).for_each(|_| mutate(&mut bytes, random));
+            let random = &mut Random::xxh3(xxh3_64(&seed) ^ number);
+            (0..=random.index(4)).for_each(|_| mutate(&mut bytes, random));
             let outcome = std::panic::catch_unwind(|| body(&bytes));
             assert!(outcome.is_ok(), "mutation {number} of {target}/{name}: {}", bytes.escape_ascii());
         }
@@ -152,5 +143,5 @@ fn http_connections() {
 /// The first bytes of an input are its edits, which is where a reader's faults show.
 #[test]
 fn pages_of_shapes() {
-    run("shapes", 60, |bytes, random| bytes[1..13].iter_mut().for_each(|byte| *byte = random.below(256) as u8));
+    run("shapes", 60, |bytes, random| bytes[1..13].iter_mut().for_each(|byte| *byte = random.index(256) as u8));
 }

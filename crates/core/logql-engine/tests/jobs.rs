@@ -6,6 +6,7 @@
 
 use std::{cell::Cell, rc::Rc};
 
+use skald_effort::Random;
 use skald_job::{Host, Interrupt};
 use skald_logql::{Budget, Expr, QueryError, parse};
 use skald_logql_engine::{LogEvaluator, LogParams, MetricEvaluator, MetricParams};
@@ -130,41 +131,33 @@ fn one_row_can_be_cancelled() {
     }
 }
 
-struct Random(u64);
-
-impl Random {
-    fn pick(&mut self, choices: &[&'static str]) -> &'static str {
-        self.0 = self.0.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(1);
-        choices[(self.0 >> 33) as usize % choices.len()]
+/// Returns a template expression whose value is a text.
+fn random_text(random: &mut Random, depth: usize) -> String {
+    if depth == 0 {
+        return random.one_of(&["__line__", ".a0", r#""$0""#, r#"(repeat 50000 "x")"#]).to_owned();
     }
-
-    /// Returns a template expression whose value is a text.
-    fn text(&mut self, depth: usize) -> String {
-        if depth == 0 {
-            return self.pick(&["__line__", ".a0", r#""$0""#, r#"(repeat 50000 "x")"#]).to_owned();
-        }
-        let form = self.pick(&[
-            "(print X Y X)",
-            "(repeat 20 X)",
-            r#"(replace "x" X Y)"#,
-            r#"(regexReplaceAll "x+" X Y)"#,
-            r#"(printf "%9000v" (fromJson X))"#,
-            "(b64enc X)",
-            "(indent 300000 X)",
-        ]);
-        form.replace('X', &self.text(depth - 1)).replace('Y', &self.text(depth - 1))
-    }
+    let form = random.one_of(&[
+        "(print X Y X)",
+        "(repeat 20 X)",
+        r#"(replace "x" X Y)"#,
+        r#"(regexReplaceAll "x+" X Y)"#,
+        r#"(printf "%9000v" (fromJson X))"#,
+        "(b64enc X)",
+        "(indent 300000 X)",
+    ]);
+    form.replace('X', &random_text(random, depth - 1)).replace('Y', &random_text(random, depth - 1))
 }
 
 #[test]
 fn generated_templates_stay_within_the_memory() {
-    let mut random = Random(1);
+    let mut random = Random::musl(1);
     let line = format!("[{}]", numbered(100, r#"{"x":#}"#));
     let mut ends = std::collections::BTreeSet::new();
     for case in 0..40 {
-        let labels = numbered(1 + case % 4 * 20, &format!("a#=`{{{{{}}}}}`", random.text(1 + case % 3)));
-        let log = format!("{{app=`x`}} | label_format {labels} | line_format `{{{{{}}}}}`", random.text(2));
-        let query = random.pick(&["LOG", "count_over_time(LOG [1m])"]).replace("LOG", &log);
+        let labels = numbered(1 + case % 4 * 20, &format!("a#=`{{{{{}}}}}`", random_text(&mut random, 1 + case % 3)));
+        let log =
+            format!("{{app=`x`}} | label_format {labels} | line_format `{{{{{}}}}}`", random_text(&mut random, 2));
+        let query = random.one_of(&["LOG", "count_over_time(LOG [1m])"]).replace("LOG", &log);
         ends.insert(run(&query, &line, 100));
     }
     assert!(ends.contains("done") && ends.contains("no memory"), "{ends:?}");

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
+use skald_effort::Random;
 use skald_limits::{Limits, Period, StreamRetention};
 use skald_logql_engine::{MetricEvaluator, MetricParams, RangeNeed};
 use skald_model::{
@@ -20,27 +21,16 @@ const MINUTE: i64 = 60 * SECOND;
 /// All rows are before this time, which is also the time of the queries.
 const END: i64 = 20 * MINUTE;
 
-struct Random(u64);
+/// Returns a time that is often on or next to the end of a minute.
+fn random_time(random: &mut Random) -> i64 {
+    (1 + random.below(18) as i64) * MINUTE + random.one_of(&[0, 0, 1, -1, 7 * SECOND, 30 * SECOND])
+}
 
-impl Random {
-    fn below(&mut self, bound: i64) -> i64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) as i64 % bound
-    }
-
-    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        choices[self.below(choices.len() as i64) as usize]
-    }
-
-    /// Returns a time that is often on or next to the end of a minute.
-    fn time(&mut self) -> i64 {
-        (1 + self.below(18)) * MINUTE + self.pick(&[0, 0, 1, -1, 7 * SECOND, 30 * SECOND])
-    }
-
-    fn times(&mut self) -> TimeSet {
-        let count = 1 + self.below(2);
-        TimeSet::union((0..count).map(|_| time_range_ns(self.time() - 5 * MINUTE, self.time() + 5 * MINUTE)))
-    }
+fn random_times(random: &mut Random) -> TimeSet {
+    let count = 1 + random.below(2);
+    TimeSet::union(
+        (0..count).map(|_| time_range_ns(random_time(random) - 5 * MINUTE, random_time(random) + 5 * MINUTE)),
+    )
 }
 
 /// A section with its rows.
@@ -93,10 +83,16 @@ impl Table {
     }
 
     fn random(random: &mut Random) -> Self {
-        let count = random.pick(&[3, 30, 300]);
-        let pods = random.pick(&[1, 3, 30]);
-        let mut row =
-            || (random.pick(&["a", "b", "c", "d"]), random.below(pods), random.time(), random.pick(&["x", "y"]));
+        let count = random.one_of(&[3, 30, 300]);
+        let pods = random.one_of(&[1, 3, 30]);
+        let mut row = || {
+            (
+                random.one_of(&["a", "b", "c", "d"]),
+                random.below(pods) as i64,
+                random_time(random),
+                random.one_of(&["x", "y"]),
+            )
+        };
         Self::new((0..count).map(|_| row()))
     }
 
@@ -125,12 +121,17 @@ const SELECTORS: [Selector; 5] = [
 
 /// Returns random rules and requests, and for each row whether they hide it.
 fn hide(table: &Table, random: &mut Random) -> (Visible, Vec<bool>) {
-    let seconds = |random: &mut Random| random.pick(&[1200, 1200, 900, 601, 300]);
+    let seconds = |random: &mut Random| random.one_of(&[1200, 1200, 900, 601, 300]);
     let default_secs = seconds(random);
-    let rules: Vec<_> = (0..random.below(3)).map(|_| (random.pick(&SELECTORS[..3]), seconds(random))).collect();
+    let rules: Vec<_> = (0..random.below(3)).map(|_| (random.one_of(&SELECTORS[..3]), seconds(random))).collect();
     let requests: Vec<_> = (0..random.below(4))
         .map(|_| {
-            (random.pick(&SELECTORS), random.time() - 4 * MINUTE, random.time(), random.pick(&[None, None, Some(20)]))
+            (
+                random.one_of(&SELECTORS),
+                random_time(random) - 4 * MINUTE,
+                random_time(random),
+                random.one_of(&[None, None, Some(20)]),
+            )
         })
         .collect();
 
@@ -205,16 +206,17 @@ fn check(table: &Table, scope: &Slice, pieces: &[Piece], is_hidden: &[bool], by:
 fn each_row_is_in_one_piece_whose_action_is_right_for_it() {
     let mut seen = BTreeMap::new();
     for seed in 0..600 {
-        let random = &mut Random(seed);
+        let random = &mut Random::mmix(seed);
         let table = Table::random(random);
         let (mut visible, is_hidden) = hide(&table, random);
-        let dropped = random.pick(&[4, 1000]);
-        let scope = table.all().with_streams(|_| random.below(dropped) > 0).at(random.times());
-        let copies = (random.below(2) == 0).then(|| scope.with_streams(|_| random.below(2) == 0).at(random.times()));
-        let by = random.pick(&["service_name", "pod", "detected_level"]);
-        let step_secs = random.pick(&[60, 90, 300, 1200]);
+        let dropped = random.one_of(&[4, 1000]);
+        let scope = table.all().with_streams(|_| random.below(dropped) > 0).at(random_times(random));
+        let copies =
+            (random.below(2) == 0).then(|| scope.with_streams(|_| random.below(2) == 0).at(random_times(random)));
+        let by = random.one_of(&["service_name", "pod", "detected_level"]);
+        let step_secs = random.one_of(&[60, 90, 300, 1200]);
         let counts = count_by(by, step_secs);
-        let need = random.pick(&[Need::Lines, Need::Columns, Need::Counts(&counts), Need::Counts(&counts)]);
+        let need = random.one_of(&[Need::Lines, Need::Columns, Need::Counts(&counts), Need::Counts(&counts)]);
 
         let pieces = plan(&table, &scope, &visible, copies.as_ref(), need);
         check(&table, &scope, &pieces, &is_hidden, by, step_secs);

@@ -6,6 +6,7 @@ use std::{convert::Infallible, sync::LazyLock};
 
 use bytes::Bytes;
 use divan::{Bencher, counter::BytesCount};
+use skald_effort::Random;
 use skald_model::{CommitVector, Labels, LineCondition, Rows, StreamBatchBuilder, TenantId, Timestamp};
 use skald_segment::*;
 
@@ -103,25 +104,13 @@ fn three_replicas(sorted: &[Rows]) -> Merge<Batches> {
     merge((0..3).map(|_| Batches(Vec::from(sorted).into_iter())).collect())
 }
 
-/// A small deterministic random number generator, so that every run sees the same bytes.
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0
-    }
-}
-
 /// Pushes of JSON access logs, logfmt and klog lines, most with a 128-bit identifier.
 static PARTS: LazyLock<Vec<Rows>> = LazyLock::new(|| parts(STREAMS, LINE_BYTES, BATCH_ROWS));
 /// Pushes with the same bytes per stream as 256 MB in 57 000 streams.
 static MANY_STREAMS: LazyLock<Vec<Rows>> = LazyLock::new(|| parts(57_000 * (LINE_BYTES >> 20) / 256, LINE_BYTES, 10));
 
 fn parts(streams: usize, bytes: usize, batch_rows: usize) -> Vec<Rows> {
-    let mut random = Random(0x9e37_79b9_7f4a_7c15);
+    let mut random = Random::xorshift(0x9e37_79b9_7f4a_7c15);
     let labels: Vec<Labels> = (0..streams)
         .map(|i| {
             let pairs = [
@@ -279,7 +268,7 @@ fn print_codecs() {
 const ABSENT_IDS: usize = 20_000;
 
 fn absent_ids(count: usize) -> Vec<String> {
-    let mut random = Random(0xfeed);
+    let mut random = Random::xorshift(0xfeed);
     (0..count).map(|_| format!("{:016x}{:016x}", random.next(), random.next())).collect()
 }
 

@@ -1,3 +1,4 @@
+use skald_effort::Random;
 use skald_job::{Limits, TooCostly, limited};
 
 use super::*;
@@ -5,21 +6,12 @@ use super::*;
 /// Under a limit, all searches are stepwise.
 const LIMITS: Limits = Limits { operations: 1 << 30, bytes: 1 << 30 };
 
-struct Random(u64);
-
-impl Random {
-    fn pick(&mut self, choices: &[&'static str]) -> &'static str {
-        self.0 = self.0.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(1);
-        choices[(self.0 >> 33) as usize % choices.len()]
+fn random_pattern(random: &mut Random, depth: usize) -> String {
+    if depth == 0 {
+        return random.one_of(&["a", "b", "ab", "é", ".", "[^a]", r"\w", r"\b", "^", "$", "(?m:$)", ""]).to_owned();
     }
-
-    fn pattern(&mut self, depth: usize) -> String {
-        if depth == 0 {
-            return self.pick(&["a", "b", "ab", "é", ".", "[^a]", r"\w", r"\b", "^", "$", "(?m:$)", ""]).to_owned();
-        }
-        let form = self.pick(&["XY", "XY", "X|Y", "(X)Y", "(X)*", "(?:X)+?Y", "(X)?Y", "(X|Y){1,2}"]);
-        form.replace('X', &self.pattern(depth - 1)).replace('Y', &self.pattern(depth - 1))
-    }
+    let form = random.one_of(&["XY", "XY", "X|Y", "(X)Y", "(X)*", "(?:X)+?Y", "(X)?Y", "(X|Y){1,2}"]);
+    form.replace('X', &random_pattern(random, depth - 1)).replace('Y', &random_pattern(random, depth - 1))
 }
 
 fn replace_all(regex: &Regex, text: &str, replacement: &str) -> Result<String, NotLinear> {
@@ -39,14 +31,14 @@ fn replace_all(regex: &Regex, text: &str, replacement: &str) -> Result<String, N
 
 #[test]
 fn all_engines_agree_with_the_regex_crate() {
-    let mut random = Random(1);
+    let mut random = Random::musl(1);
     for case in 0..600 {
-        let pattern = random.pattern(1 + case % 3);
+        let pattern = random_pattern(&mut random, 1 + case % 3);
         let reference = TextRegex::new(&pattern).unwrap();
         let regex = Regex::with_groups(&pattern).unwrap();
         for len in 0..10 {
-            let text: String = (0..len).map(|_| random.pick(&["a", "a", "b", "é", " ", "\n"])).collect();
-            let replacement = random.pick(&["<$0,$1,$2,$3>", "${1}x$1x", "$$1$", "${1$-"]);
+            let text: String = (0..len).map(|_| random.one_of(&["a", "a", "b", "é", " ", "\n"])).collect();
+            let replacement = random.one_of(&["<$0,$1,$2,$3>", "${1}x$1x", "$$1$", "${1$-"]);
             let expected = (reference.is_match(&text), Ok(reference.replace_all(&text, replacement).into_owned()));
             let search = || (regex.is_match(text.as_bytes()), replace_all(&regex, &text, replacement));
             assert_eq!(search(), expected, "{pattern} in {text:?}");
@@ -58,8 +50,8 @@ fn all_engines_agree_with_the_regex_crate() {
 #[test]
 fn a_long_search_is_interrupted() {
     let regex = Regex::with_groups("(a)[ab]{1000}[ab]{1000}c").unwrap();
-    let mut random = Random(1);
-    let text: String = (0..200_000).map(|_| random.pick(&["a", "b"])).collect();
+    let mut random = Random::musl(1);
+    let text: String = (0..200_000).map(|_| random.one_of(&["a", "b"])).collect();
     assert_eq!(regex.short_search(text.len()), None);
     let limits = Limits { operations: 2 << 20, ..LIMITS };
     assert_eq!(limited(limits, || regex.is_match(text.as_bytes())), Err(TooCostly::Work(2 << 20)));

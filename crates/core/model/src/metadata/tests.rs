@@ -2,20 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use skald_effort::Random;
+
 use super::COLUMNS_MAX;
 use crate::{BatchEncoder, Labels, Rows, RowsBuilder, StreamBatch, StreamBatchBuilder, Timestamp};
 
 type Plain = BTreeMap<String, Vec<u8>>;
-
-/// A deterministic random number generator.
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, bound: usize) -> usize {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) as usize % bound
-    }
-}
 
 fn pairs(row: &Plain) -> impl Iterator<Item = (&str, &[u8])> {
     row.iter().map(|(name, value)| (&**name, &**value))
@@ -50,16 +42,16 @@ fn assert_holds(rows: &Rows, expect: &[Plain], how: &str) {
 
 #[test]
 fn rows_keep_their_metadata_whatever_the_keys_are() {
-    let mut random = Random(1);
+    let mut random = Random::mmix(1);
     for keys in [1, 5, COLUMNS_MAX, COLUMNS_MAX + 1, 300, 5000] {
         let row = |_| {
             // A key that nearly all rows have, some that many have, and any number of others.
             let mut row = Plain::new();
-            for _ in 0..random.below(5) {
-                let key = if random.below(3) == 0 { random.below(keys.min(4)) } else { random.below(keys) };
-                row.insert(format!("key_{key}"), vec![b'v'; 1 + random.below(3)]);
+            for _ in 0..random.index(5) {
+                let key = if random.index(3) == 0 { random.index(keys.min(4)) } else { random.index(keys) };
+                row.insert(format!("key_{key}"), vec![b'v'; 1 + random.index(3)]);
             }
-            if random.below(10) > 0 {
+            if random.index(10) > 0 {
                 row.insert("level".to_owned(), b"info".to_vec());
             }
             row

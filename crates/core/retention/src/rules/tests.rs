@@ -1,5 +1,6 @@
 mod changes;
 
+use skald_effort::Random;
 use skald_limits::{Period, StreamRetention};
 use skald_logql::parse_matchers;
 use skald_model::{DEMOTED_VALUE, Rows, RowsBuilder};
@@ -163,45 +164,37 @@ fn reference(limits: &Limits, labels: &Pairs<'_>, metadata: &Pairs<'_>) -> Keep 
     readings.into_iter().map(period).max().unwrap()
 }
 
-struct Random(u64);
+fn random_pairs(random: &mut Random, values: &[&'static str]) -> Vec<(&'static str, &'static str)> {
+    NAMES.into_iter().map(|name| (name, random.one_of(values))).filter(|(_, value)| !value.is_empty()).collect()
+}
 
-impl Random {
-    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        self.0 = xxh3_64_with_seed(&self.0.to_le_bytes(), 0);
-        choices[self.0 as usize % choices.len()]
+fn random_limits(random: &mut Random) -> Limits {
+    let tests = [r#"="a""#, r#"="a""#, r#"="b""#, r#"=~"a|c""#, r#"!="a""#, r#"="""#, r#"!="""#, r#"=~"|b""#];
+    let names = &NAMES[random.one_of(&[0, 1])..];
+    let mut selectors = Vec::new();
+    for _ in 0..random.one_of(&[1, 1, 2, 3, 6]) {
+        let matchers =
+            (0..random.one_of(&[1, 1, 2, 3])).map(|_| format!(", {}{}", random.one_of(names), random.one_of(&tests)));
+        selectors.push(format!("{{job=~\".+\"{}}}", matchers.collect::<String>()));
     }
-
-    fn pairs(&mut self, values: &[&'static str]) -> Vec<(&'static str, &'static str)> {
-        NAMES.into_iter().map(|name| (name, self.pick(values))).filter(|(_, value)| !value.is_empty()).collect()
-    }
-
-    fn limits(&mut self) -> Limits {
-        let tests = [r#"="a""#, r#"="a""#, r#"="b""#, r#"=~"a|c""#, r#"!="a""#, r#"="""#, r#"!="""#, r#"=~"|b""#];
-        let names = &NAMES[self.pick(&[0, 1])..];
-        let mut selectors = Vec::new();
-        for _ in 0..self.pick(&[1, 1, 2, 3, 6]) {
-            let matchers =
-                (0..self.pick(&[1, 1, 2, 3])).map(|_| format!(", {}{}", self.pick(names), self.pick(&tests)));
-            selectors.push(format!("{{job=~\".+\"{}}}", matchers.collect::<String>()));
-        }
-        let rules =
-            Vec::from_iter(selectors.iter().map(|it| (&it[..], self.pick(&[0, 1]), self.pick(&[0, 1, 2, 3, 4]))));
-        limits(self.pick(&[0, 2, 3]), &rules, self.pick(&[&[][..], &[], &["x"], &["x", "y"]]))
-    }
+    let rules =
+        Vec::from_iter(selectors.iter().map(|it| (&it[..], random.one_of(&[0, 1]), random.one_of(&[0, 1, 2, 3, 4]))));
+    limits(random.one_of(&[0, 2, 3]), &rules, random.one_of(&[&[][..], &[], &["x"], &["x", "y"]]))
 }
 
 #[test]
 fn every_row_has_the_period_of_the_reference() {
-    let mut random = Random(7);
+    let mut random = Random::xxh3(7);
     let mut decided_by_metadata = 0;
     for _ in 0..400 {
-        let limits = random.limits();
+        let limits = random_limits(&mut random);
         let retention = Retention::new(&limits).unwrap();
         let mut unlisted = limits.clone();
         unlisted.demote_labels.metadata.pop();
         for _ in 0..12 {
-            let labels = [random.pairs(&["", "", "", "a", "b", DEMOTED_VALUE]), vec![("job", "j")]].concat();
-            let metadata = random.pairs(&["", "a", "a", "b", "c", DEMOTED_VALUE]);
+            let labels =
+                [random_pairs(&mut random, &["", "", "", "a", "b", DEMOTED_VALUE]), vec![("job", "j")]].concat();
+            let metadata = random_pairs(&mut random, &["", "a", "a", "b", "c", DEMOTED_VALUE]);
             let case = format!("{labels:?} {metadata:?} {:?} {:?}", limits.retention_stream, limits.demote_labels);
             let expect = reference(&limits, &labels, &metadata);
             assert_eq!(period_of(&limits, &labels, &metadata), expect, "{case}");

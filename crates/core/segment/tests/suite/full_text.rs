@@ -3,6 +3,7 @@
 use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
+use skald_effort::Random;
 use skald_model::{
     FieldReader, LineCondition, LineShape, LineTest, MetadataUse, QueryProfile, ShapeUse, Timestamp, Word,
 };
@@ -115,18 +116,9 @@ fn check(object: &Bytes, lines: &[Vec<u8>], words: &[Word], is_negative: bool) -
     look_up(object, words, is_negative).unwrap().into_iter().map(of_page).collect()
 }
 
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, end: usize) -> usize {
-        self.0 = xxh3_64(&self.0.to_le_bytes());
-        (self.0 % end as u64) as usize
-    }
-
-    fn token(&mut self, len: usize) -> String {
-        let alphabet = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
-        (0..len).map(|_| char::from(alphabet[self.below(alphabet.len())])).collect()
-    }
+fn random_token(random: &mut Random, len: usize) -> String {
+    let alphabet = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
+    (0..len).map(|_| char::from(alphabet[random.index(alphabet.len())])).collect()
 }
 
 fn awkward_line(random: &mut Random) -> Vec<u8> {
@@ -135,13 +127,13 @@ fn awkward_line(random: &mut Random) -> Vec<u8> {
         " ", ".", "-", "\n", "é", r"\n", "9f3a07b", "\0",
     ];
     let mut line = Vec::new();
-    for _ in 0..random.below(9) {
-        match random.below(400) {
+    for _ in 0..random.index(9) {
+        match random.index(400) {
             0 => line.extend("ta\u{17f}\u{212a}".bytes()),
-            1..4 => line.extend(random.token(20).bytes()),
-            4..8 => line.extend("long".repeat(random.below(50)).bytes()),
-            8..12 => line.push(random.below(256) as u8),
-            _ => line.extend(PIECES[random.below(PIECES.len())].bytes()),
+            1..4 => line.extend(random_token(random, 20).bytes()),
+            4..8 => line.extend("long".repeat(random.index(50)).bytes()),
+            8..12 => line.push(random.index(256) as u8),
+            _ => line.extend(PIECES[random.index(PIECES.len())].bytes()),
         }
     }
     line
@@ -150,12 +142,12 @@ fn awkward_line(random: &mut Random) -> Vec<u8> {
 /// Returns some letters of a line, among them one beyond `f`.
 fn word_in(lines: &[Vec<u8>], random: &mut Random) -> Word {
     loop {
-        let line = &lines[random.below(lines.len())];
-        let start = random.below(line.len() + 1);
-        let letters = line[start..].iter().take(3 + random.below(6)).take_while(|byte| byte.is_ascii_alphabetic());
+        let line = &lines[random.index(lines.len())];
+        let start = random.index(line.len() + 1);
+        let letters = line[start..].iter().take(3 + random.index(6)).take_while(|byte| byte.is_ascii_alphabetic());
         let text: Box<[u8]> = letters.copied().collect();
         if text.len() >= 3 && !text.iter().all(u8::is_ascii_hexdigit) {
-            let [is_in_any_case, is_at_start, is_at_end] = [2, 3, 3].map(|odds| random.below(odds) == 0);
+            let [is_in_any_case, is_at_start, is_at_end] = [2, 3, 3].map(|odds| random.index(odds) == 0);
             return Word { text, is_in_any_case, is_at_start, is_at_end };
         }
     }
@@ -165,15 +157,15 @@ fn word_in(lines: &[Vec<u8>], random: &mut Random) -> Word {
 fn the_rows_of_a_word_are_those_of_the_reference() {
     let (mut decided, mut pages) = (0, 0);
     for seed in skald_effort::seeds(6) {
-        let random = &mut Random(seed);
+        let random = &mut Random::xxh3(seed);
         // The spaces keep the index small beside its pages.
         let mut lines: Vec<Vec<u8>> = (0..1500).map(|_| awkward_line(random)).collect();
         lines.iter_mut().step_by(10).for_each(|line| line.extend([b' '; 600]));
         let object = folded(&lines, options([2 << 10, 8 << 10, 64 << 10][seed as usize % 3]));
         assert_eq!(verify(&object).faults, []);
         for _ in 0..80 {
-            let words = Vec::from_iter((0..1 + random.below(3) / 2).map(|_| word_in(&lines, random)));
-            let by_page = check(&object, &lines, &words, random.below(3) == 0);
+            let words = Vec::from_iter((0..1 + random.index(3) / 2).map(|_| word_in(&lines, random)));
+            let by_page = check(&object, &lines, &words, random.index(3) == 0);
             decided += by_page.iter().filter(|&&is_decided| is_decided).count();
             pages += by_page.len();
         }
@@ -183,9 +175,9 @@ fn the_rows_of_a_word_are_those_of_the_reference() {
 
 #[test]
 fn a_page_is_undecided_only_if_a_random_token_may_have_the_word() {
-    let random = &mut Random(1);
+    let random = &mut Random::xxh3(1);
     let mut lines: Vec<Vec<u8>> =
-        (0..8000).map(|_| format!("timeout of {} {:60}", random.token(24), "").into()).collect();
+        (0..8000).map(|_| format!("timeout of {} {:60}", random_token(random, 24), "").into()).collect();
     lines[100] = b"x7Q2deadlockB9k4Zp1w3".to_vec();
     let object = folded(&lines, options(256 << 10));
     assert_eq!(check(&object, &lines, &[word("deadlock")], false), [false, true, true]);
@@ -219,8 +211,9 @@ fn only_folded_sections_that_gain_from_it_have_an_index() {
     let lines: Vec<Vec<u8>> = (0..500).map(sample_line).collect();
     assert!(has_index(&folded(&lines, options(4096))));
     assert!(!has_index(&write(&[to_rows(&read_all(&folded(&lines, options(4096))))], options(4096))));
-    let random = &mut Random(2);
-    let unique: Vec<Vec<u8>> = (0..500).map(|_| random.token(30).replace(char::is_numeric, " ").into()).collect();
+    let random = &mut Random::xxh3(2);
+    let unique: Vec<Vec<u8>> =
+        (0..500).map(|_| random_token(random, 30).replace(char::is_numeric, " ").into()).collect();
     assert!(!has_index(&folded(&unique, options(4096))));
 }
 

@@ -1,6 +1,7 @@
 //! The preview of retention.
 
 use skald_blob::BlobStore;
+use skald_effort::Random;
 use skald_limits::{Limits, Period};
 use skald_model::{DEMOTED_VALUE, Labels, Rows, RowsBuilder, TenantId, Timestamp};
 use skald_retention::{Retention, Visible};
@@ -22,48 +23,35 @@ const SELECTORS: [&str; 7] = [
     r#"{team="x"}"#,
 ];
 
-struct Random(u64);
+fn random_limits(random: &mut Random) -> Limits {
+    let rules: Vec<_> = (0..random.below(4)).map(|_| (random.one_of(&SELECTORS), 1 + random.below(7))).collect();
+    let mut limits = limits(random.one_of(&[0, 3, 5]), &rules);
+    limits.retention_stream.iter_mut().for_each(|rule| rule.priority = random.one_of(&[0, 1]));
+    limits.demote_labels.metadata.extend(random.one_of(&[None, Some("pod")]).map(str::to_owned));
+    limits
+}
 
-impl Random {
-    fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % bound
-    }
-
-    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        choices[self.below(choices.len() as u64) as usize]
-    }
-
-    fn limits(&mut self) -> Limits {
-        let rules: Vec<_> = (0..self.below(4)).map(|_| (self.pick(&SELECTORS), 1 + self.below(7))).collect();
-        let mut limits = limits(self.pick(&[0, 3, 5]), &rules);
-        limits.retention_stream.iter_mut().for_each(|rule| rule.priority = self.pick(&[0, 1]));
-        limits.demote_labels.metadata.extend(self.pick(&[None, Some("pod")]).map(str::to_owned));
-        limits
-    }
-
-    /// Returns a section for each of the last six days, with a row every half hour.
-    fn sections(&mut self) -> Vec<(SectionKey, Rows)> {
-        let mut sections = Vec::new();
-        for days in (1..=6).rev() {
-            let window_start = Timestamp(days_ago(days) / DAY * DAY);
-            let mut rows = RowsBuilder::new();
-            for number in 0..48 {
-                let pod = self.pick(&["", "", "1", DEMOTED_VALUE]);
-                let labels = Labels::from_pairs([("app", self.pick(&["a", "b"])), ("pod", pod)]);
-                let metadata = [
-                    ("detected_level", self.pick(&["", "debug", "info", "error"])),
-                    ("pod", self.pick(&["", "1", "2"])),
-                    ("team", self.pick(&["", "", "x"])),
-                ];
-                let time = window_start.saturating_add(number * DAY / 48);
-                rows.push(&labels, time, 1, b"line", metadata.map(|(name, value)| (name, value.as_bytes())));
-            }
-            let tenant = TenantId::new("t").unwrap();
-            sections.push((SectionKey { shard: 0, tenant, window_start, window_len: DAY as u64 }, rows.finish()));
+/// Returns a section for each of the last six days, with a row every half hour.
+fn random_sections(random: &mut Random) -> Vec<(SectionKey, Rows)> {
+    let mut sections = Vec::new();
+    for days in (1..=6).rev() {
+        let window_start = Timestamp(days_ago(days) / DAY * DAY);
+        let mut rows = RowsBuilder::new();
+        for number in 0..48 {
+            let pod = random.one_of(&["", "", "1", DEMOTED_VALUE]);
+            let labels = Labels::from_pairs([("app", random.one_of(&["a", "b"])), ("pod", pod)]);
+            let metadata = [
+                ("detected_level", random.one_of(&["", "debug", "info", "error"])),
+                ("pod", random.one_of(&["", "1", "2"])),
+                ("team", random.one_of(&["", "", "x"])),
+            ];
+            let time = window_start.saturating_add(number * DAY / 48);
+            rows.push(&labels, time, 1, b"line", metadata.map(|(name, value)| (name, value.as_bytes())));
         }
-        sections
+        let tenant = TenantId::new("t").unwrap();
+        sections.push((SectionKey { shard: 0, tenant, window_start, window_len: DAY as u64 }, rows.finish()));
     }
+    sections
 }
 
 /// Returns those of `rows` that a query shows at `now`.
@@ -85,10 +73,10 @@ async fn still_stored(site: &Site, rows: &[Rows]) -> Vec<Rows> {
 
 #[tokio::test]
 async fn the_lines_that_go_are_those_that_queries_hide() {
-    let (mut random, mut divided) = (Random(1), 0);
+    let (mut random, mut divided) = (Random::mmix(1), 0);
     for _ in 0..12 {
         // This round removes some expired rows, and gives each section a class under these rules.
-        let (site, folded_under, sections) = (Site::new(), random.limits(), random.sections());
+        let (site, folded_under, sections) = (Site::new(), random_limits(&mut random), random_sections(&mut random));
         let pushed: Vec<Rows> = sections.iter().map(|(_, rows)| rows.clone()).collect();
         *site.cluster.limits.lock() = folded_under.clone();
         site.cluster.flush_rows("a", 1, sections).await;
@@ -99,8 +87,8 @@ async fn the_lines_that_go_are_those_that_queries_hide() {
         assert_eq!(before, after, "only expired rows are removed");
 
         for round in 0..8 {
-            let limits = if round < 3 { folded_under.clone() } else { random.limits() };
-            let at = days_ago(0) + random.pick(&[0, DAY / 4, DAY, 2 * DAY + DAY / 2]);
+            let limits = if round < 3 { folded_under.clone() } else { random_limits(&mut random) };
+            let at = days_ago(0) + random.one_of(&[0, DAY / 4, DAY, 2 * DAY + DAY / 2]);
             let stays = shown(&stored, &limits, at);
             let oldest = stays.iter().filter_map(Rows::time_range).map(|(first, _)| first.0 / 1_000_000_000).min();
             let case =

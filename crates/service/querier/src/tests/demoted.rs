@@ -4,6 +4,7 @@ mod data;
 
 use std::collections::BTreeMap;
 
+use skald_effort::Random;
 use skald_limits::{Limits, Period, StreamRetention};
 use skald_logql::{Expr, demoted::Listing};
 use skald_logql_engine::{EncodedSeries, LogEntries, MetricParams, distribute::Distribution};
@@ -21,7 +22,7 @@ use super::{
     log_task,
 };
 use crate::{exec, snapshot::Storage};
-use data::{END, Random, Worlds};
+use data::{END, Worlds, random_log_query, random_metric_query, random_selector};
 
 /// Returns a result in a form that can be compared and read.
 pub(super) fn shown(outcome: Outcome) -> Vec<String> {
@@ -58,7 +59,7 @@ pub(super) fn shown(outcome: Outcome) -> Vec<String> {
 
 /// Runs `rounds` generated tasks in all worlds, and checks that enough of them have a result.
 async fn compare(worlds: &Worlds, seed: u64, rounds: usize, generate: impl Fn(&mut Random) -> Task) {
-    let (mut random, mut with_results) = (Random(seed), 0);
+    let (mut random, mut with_results) = (Random::xxh3(seed), 0);
     for _ in 0..rounds {
         let task = generate(&mut random);
         let expect = shown(worlds.ordinary.run(task.clone()).await);
@@ -73,13 +74,13 @@ async fn compare(worlds: &Worlds, seed: u64, rounds: usize, generate: impl Fn(&m
 }
 
 fn log(random: &mut Random) -> Task {
-    let (backward, limit) = (random.below(2) == 0, random.pick(&[1, 20, 5_000]));
-    Task::Log(pb::LogTask { query: random.log_query(), ..log_task(backward, limit) })
+    let (backward, limit) = (random.index(2) == 0, random.one_of(&[1, 20, 5_000]));
+    Task::Log(pb::LogTask { query: random_log_query(random), ..log_task(backward, limit) })
 }
 
 fn metric_task(random: &mut Random) -> pb::MetricTask {
-    let (start_ns, step_ns) = random.pick(&[(END, 0), (WINDOW, 20 * MINUTE), (WINDOW + 17, 31 * MINUTE)]);
-    pb::MetricTask { query: random.metric_query(), start_ns, end_ns: END, step_ns, ..Default::default() }
+    let (start_ns, step_ns) = random.one_of(&[(END, 0), (WINDOW, 20 * MINUTE), (WINDOW + 17, 31 * MINUTE)]);
+    pb::MetricTask { query: random_metric_query(random), start_ns, end_ns: END, step_ns, ..Default::default() }
 }
 
 fn metric(random: &mut Random) -> Task {
@@ -87,8 +88,11 @@ fn metric(random: &mut Random) -> Task {
 }
 
 fn volume(random: &mut Random) -> Task {
-    let query =
-        format!("{}(bytes_over_time({}[4h]))", random.pick(&["", "sum by (pod) ", "sum by (app) "]), random.selector());
+    let query = format!(
+        "{}(bytes_over_time({}[4h]))",
+        random.one_of(&["", "sum by (pod) ", "sum by (app) "]),
+        random_selector(random)
+    );
     Task::Metric(pb::MetricTask { query, start_ns: END, end_ns: END, without_metadata: true, ..Default::default() })
 }
 
@@ -98,7 +102,7 @@ fn selection(matchers: String, name: Option<&str>) -> pb::Selection {
 }
 
 fn listing(random: &mut Random) -> pb::Selection {
-    selection(random.selector(), random.pick(&[None, None, Some(""), Some("pod"), Some("ns"), Some("app")]))
+    selection(random_selector(random), random.one_of(&[None, None, Some(""), Some("pod"), Some("ns"), Some("app")]))
 }
 
 fn survey(random: &mut Random) -> Task {
@@ -106,8 +110,8 @@ fn survey(random: &mut Random) -> Task {
         Question::Fields(pb::FieldsRequest { name: name.map(str::to_owned), limit: 99, all: false, own_names: false })
     };
     let counts = Question::Counts(pb::CountsRequest { patterns: vec!["<_>took<_>".into()], step_ns: 30 * MINUTE });
-    let question = Some(random.pick(&[fields(None), fields(Some("pod")), fields(Some("pod_extracted")), counts]));
-    let query = if random.below(3) == 0 { random.log_query() } else { random.selector() };
+    let question = Some(random.one_of(&[fields(None), fields(Some("pod")), fields(Some("pod_extracted")), counts]));
+    let query = if random.index(3) == 0 { random_log_query(random) } else { random_selector(random) };
     Task::Survey(pb::SurveyTask { query, from_ns: WINDOW, to_ns: END, bytes_max: 1 << 30, sample_ppm: 0, question })
 }
 
@@ -171,7 +175,7 @@ async fn retention_hides_the_same_rows() {
         })
     };
     assert_eq!(run(&worlds.ordinary, &Task::Streams(selection("{}".into(), Some("ns")))).await, ["dev", "prod"]);
-    let mut random = Random(8);
+    let mut random = Random::xxh3(8);
     for _ in 0..30 {
         for task in [log(&mut random), metric(&mut random), Task::Streams(listing(&mut random))] {
             let expect = run(&worlds.ordinary, &task).await;
@@ -190,7 +194,7 @@ async fn shards_make_up_the_whole() {
 }
 
 async fn compare_shards(world: &World, ordinary: &World) {
-    let (mut random, mut merged_count, mut unmergeable) = (Random(9), 0, 0);
+    let (mut random, mut merged_count, mut unmergeable) = (Random::xxh3(9), 0, 0);
     for _ in 0..120 {
         let task = metric_task(&mut random);
         let Ok(Expr::Metric(expr)) = skald_logql::parse_allow_empty(&task.query) else { panic!("{task:?}") };

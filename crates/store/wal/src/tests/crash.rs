@@ -6,20 +6,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use skald_disk::{Loss, SimDisk};
+use skald_effort::Random;
 
 use super::*;
 
 /// Histories per test; a failing seed is printed.
 const SEEDS: u64 = 150;
 
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let z = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        ((z ^ (z >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB) >> 11) % bound
-    }
+/// Returns a number below `bound`, from the upper 53 bits of the next number.
+fn below(random: &mut Random, bound: u64) -> u64 {
+    (random.next() >> 11) % bound
 }
 
 /// Expected state after the next restart.
@@ -76,12 +72,12 @@ fn run_process(disk: &SimDisk, oracle: &mut Oracle, random: &mut Random, next: &
     oracle.active = active;
     let mut flushed: Vec<u64> = oracle.frozen.keys().copied().collect();
 
-    disk.stop_after(random.below(120));
+    disk.stop_after(below(random, 120));
     let rig = Rig::start(&recovered, SyncMode::Always);
     while !disk.is_stopped() {
-        match random.below(6) {
+        match below(random, 6) {
             0..=2 => {
-                let group: Vec<u64> = (0..=random.below(4)).map(|i| *next + i).collect();
+                let group: Vec<u64> = (0..=below(random, 4)).map(|i| *next + i).collect();
                 *next += group.len() as u64;
                 let results =
                     if group.len() == 1 { vec![block_on(rig.append(group[0]))] } else { rig.append_group(&group) };
@@ -128,11 +124,11 @@ fn run_process(disk: &SimDisk, oracle: &mut Oracle, random: &mut Random, next: &
 fn history(seed: u64, set_up: fn(&SimDisk)) -> Result<(), String> {
     let disk = SimDisk::new(seed);
     set_up(&disk);
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let (mut oracle, mut next) = (Oracle::default(), 1);
     for _ in 0..6 {
         run_process(&disk, &mut oracle, &mut random, &mut next)?;
-        disk.crash(if random.below(2) == 0 { Loss::Everything } else { Loss::Some });
+        disk.crash(if below(&mut random, 2) == 0 { Loss::Everything } else { Loss::Some });
     }
     run_process(&disk, &mut oracle, &mut random, &mut next)
 }

@@ -1,6 +1,7 @@
 //! Tests that the filters have no false negatives, and that the vectorised code matches the reference.
 
 use proptest::prelude::*;
+use skald_effort::Random;
 use skald_model::{ColumnBuilder, LineCondition};
 
 use super::{
@@ -12,26 +13,6 @@ use super::{
     scan::Scanner,
     write::FilterWriter,
 };
-
-/// A small deterministic random number generator.
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0
-    }
-
-    fn below(&mut self, bound: usize) -> usize {
-        (self.next() % bound as u64) as usize
-    }
-
-    fn pick<'a, T: ?Sized>(&mut self, from: &[&'a T]) -> &'a T {
-        from[self.below(from.len())]
-    }
-}
 
 const PIECES: &[&str] = &[
     "level=info ",
@@ -65,13 +46,13 @@ const PIECES: &[&str] = &[
 /// Returns a line of words, identifiers, Unicode and noise.
 fn line(random: &mut Random) -> Vec<u8> {
     let mut line = Vec::new();
-    for _ in 0..random.below(9) {
-        match random.below(8) {
+    for _ in 0..random.index(9) {
+        match random.index(8) {
             0 => line.extend(format!("{:016x}{:016x}", random.next(), random.next()).bytes()),
-            1 => line.extend(format!("{}", random.next() >> random.below(64)).bytes()),
-            2 => line.extend((0..random.below(9)).map(|_| random.next() as u8)),
+            1 => line.extend(format!("{}", random.next() >> random.index(64)).bytes()),
+            2 => line.extend((0..random.index(9)).map(|_| random.next() as u8)),
             3 => line.extend(format!("{:X}", random.next()).bytes()),
-            _ => line.extend(random.pick(PIECES).bytes()),
+            _ => line.extend(random.one_of(PIECES).bytes()),
         }
     }
     line
@@ -111,7 +92,7 @@ fn corpus(random: &mut Random) -> Vec<Vec<Vec<u8>>> {
     let hex = |random: &mut Random| (0..8).flat_map(|_| format!("{:016x}", random.next()).into_bytes()).collect();
     pages.push((0..200).map(|_| hex(random)).collect());
     let alphabet: Vec<u8> = (b'a'..=b'z').chain(b'A'..=b'Z').chain(b'0'..=b'9').collect();
-    pages.push((0..200).map(|_| (0..80).map(|_| alphabet[random.below(62)]).collect()).collect());
+    pages.push((0..200).map(|_| (0..80).map(|_| alphabet[random.index(62)]).collect()).collect());
     pages.push((0..2000).map(|_| line(random)).collect());
     pages
 }
@@ -123,7 +104,7 @@ fn checks() -> usize {
 
 #[test]
 fn no_substring_of_any_line_is_ever_missed() {
-    let mut random = Random(0x5eed);
+    let mut random = Random::xorshift(0x5eed);
     let lines = corpus(&mut random);
     let pages: Vec<ColumnBuilder> = lines.iter().map(|lines| page(lines)).collect();
     let oracles = [TextFilters::Words, TextFilters::Full].map(|kinds| {
@@ -135,17 +116,17 @@ fn no_substring_of_any_line_is_ever_missed() {
     });
     let mut proved = 0;
     for _ in 0..checks() {
-        let number = random.below(lines.len());
-        let line = &lines[number][random.below(lines[number].len())];
-        let len = (1 + random.below(48)).min(line.len());
+        let number = random.index(lines.len());
+        let line = &lines[number][random.index(lines[number].len())];
+        let len = (1 + random.index(48)).min(line.len());
         // Half of the needles touch an edge of their line.
-        let at = match random.below(4) {
+        let at = match random.index(4) {
             0 => 0,
             1 => line.len() - len,
-            _ => random.below(line.len() - len + 1),
+            _ => random.index(line.len() - len + 1),
         };
         let mut needle = line[at..at + len].to_vec();
-        let condition = match random.below(4) {
+        let condition = match random.index(4) {
             0 => LineCondition::literal(needle),
             1 => LineCondition::literal(needle).and(LineCondition::literal(line[..at].to_vec())),
             kind => {
@@ -169,7 +150,7 @@ fn swap_case(needle: &mut Vec<u8>, random: &mut Random) {
     let Ok(text) = std::str::from_utf8(needle) else {
         return needle.iter_mut().for_each(|b| *b = if b.is_ascii_lowercase() { b.to_ascii_uppercase() } else { *b });
     };
-    let other = |c: char, random: &mut Random| match (c, random.below(3)) {
+    let other = |c: char, random: &mut Random| match (c, random.index(3)) {
         ('k' | 'K', 0) => '\u{212a}',
         ('s' | 'S', 0) => '\u{17f}',
         ('\u{212a}', _) => 'k',
@@ -182,13 +163,13 @@ fn swap_case(needle: &mut Vec<u8>, random: &mut Random) {
 
 #[test]
 fn absent_identifiers_and_words_pass_next_to_no_page() {
-    let mut random = Random(7);
+    let mut random = Random::xorshift(7);
     let log = |random: &mut Random| {
         format!(
             "level=info msg=\"request finished\" trace_id={:016x}{:016x} took={}ms",
             random.next(),
             random.next(),
-            random.below(999)
+            random.index(999)
         )
     };
     let pages: Vec<ColumnBuilder> =
@@ -244,9 +225,9 @@ fn a_literal_in_any_case_passes_only_the_pages_with_one_of_its_forms() {
 
 #[test]
 fn an_address_passes_few_pages_beside_those_that_have_it() {
-    let mut random = Random(4);
+    let mut random = Random::xorshift(4);
     // Half of the clients share a few networks.
-    let mut address = || match [0; 4].map(|_| 1 + random.below(223)) {
+    let mut address = || match [0; 4].map(|_| 1 + random.index(223)) {
         [a, b, c, d] if a % 2 == 0 => format!("10.{}.{}.{d}", b % 4, c % 8),
         [a, b, c, d] => format!("{a}.{b}.{c}.{d}"),
     };
@@ -280,10 +261,10 @@ fn an_address_is_found_within_a_longer_one() {
 
 #[test]
 fn scanner_matches_the_reference() {
-    let mut random = Random(99);
+    let mut random = Random::xorshift(99);
     let mut scanner = Scanner::new();
     for round in 0..100 {
-        let lines: Vec<Vec<u8>> = (0..random.below(500)).map(|_| line(&mut random)).collect();
+        let lines: Vec<Vec<u8>> = (0..random.index(500)).map(|_| line(&mut random)).collect();
         let keys_of = |keys: &dyn Fn(&[u8]) -> Vec<u32>| {
             let mut keys: Vec<u32> = lines.iter().flat_map(|line| keys(&line.to_ascii_lowercase())).collect();
             keys.sort_unstable();
@@ -310,7 +291,7 @@ fn scanner_matches_the_reference() {
 /// Tables of block 130 have keys for all grams without a digit, except those of four letters from `a` to `f`.
 #[test]
 fn words_are_looked_up_by_keys_that_older_tables_have() {
-    let mut random = Random(5);
+    let mut random = Random::xorshift(5);
     for _ in 0..2000 {
         let line = line(&mut random).to_ascii_lowercase();
         let had = |w: &&[u8]| !w.iter().any(u8::is_ascii_digit) && !w.iter().all(|b| (b'a'..=b'f').contains(b));
@@ -322,7 +303,7 @@ fn words_are_looked_up_by_keys_that_older_tables_have() {
 
 #[test]
 fn every_processor_writes_the_same_bytes() {
-    let pages: Vec<ColumnBuilder> = corpus(&mut Random(11)).iter().map(|lines| page(lines)).collect();
+    let pages: Vec<ColumnBuilder> = corpus(&mut Random::xorshift(11)).iter().map(|lines| page(lines)).collect();
     let portable =
         build_with(&pages, FilterWriter::new(TextFilters::Full), |writer, page| writer.add_with(page, Portable));
     assert!(build(&pages, TextFilters::Full) == portable);
@@ -330,7 +311,7 @@ fn every_processor_writes_the_same_bytes() {
 
 #[test]
 fn stripes_hold_every_group_once() {
-    let mut random = Random(3);
+    let mut random = Random::xorshift(3);
     let pages: Vec<ColumnBuilder> =
         (0..9).map(|n| page(&(0..2000 + n * 500).map(|_| line(&mut random)).collect::<Vec<_>>())).collect();
     let (header, bytes) = build(&pages, TextFilters::Full);

@@ -1,7 +1,7 @@
 //! Seeded rows and queries.
 
+use skald_effort::Random;
 use skald_limits::{Limits, LimitsTable};
-use xxhash_rust::xxh3::xxh3_64;
 
 use crate::tests::{
     counting::MINUTE,
@@ -21,8 +21,8 @@ pub(super) struct Worlds {
 
 impl Worlds {
     pub(super) async fn new(seed: u64) -> Self {
-        let mut random = Random(seed);
-        let rows: Vec<Row> = (0..ROWS).map(|i| random.row(i)).collect();
+        let mut random = Random::xxh3(seed);
+        let rows: Vec<Row> = (0..ROWS).map(|i| random_row(&mut random, i)).collect();
         let ordinary = rows.iter().map(|row| (Row { demoted: Vec::new(), ..row.clone() }, vec![Location::Memory(0)]));
         let at = |locations: fn(usize) -> Vec<Location>| Vec::from_iter(rows.iter().cloned().zip((0..).map(locations)));
         let mut demoted = vec![("memory".to_owned(), World::new(&at(|_| vec![Location::Memory(0)])).await)];
@@ -108,52 +108,38 @@ const METRICS: [&str; 16] = [
     r#"quantile_over_time(0.5, $ | logfmt | unwrap took | __error__="" [@]) without (shard, pod_extracted)"#,
 ];
 
-/// A seeded generator.
-pub(super) struct Random(pub(super) u64);
+/// Generates row `i`. The lines have fields that collide with the labels.
+fn random_row(random: &mut Random, i: usize) -> Row {
+    let (app, inner, took) = (random.one_of(&["a", "b", "c"]), random.index(2), random.index(100));
+    let line = match app {
+        "a" => format!(r#"{{"status":{},"pod":"in{inner}","took":{took}}}"#, random.one_of(&[200, 404])),
+        _ => format!("pod=in{inner} took={took}"),
+    };
+    let mut labels = vec![
+        ("ns", random.one_of(&["prod", "dev", "secret"]).to_owned()),
+        ("service_name", random.one_of(&["web", "db"]).to_owned()),
+        ("shard", (1 + random.index(2)).to_string()),
+    ];
+    labels.extend((random.index(6) > 0).then(|| ("pod", format!("p{}", random.index(4)))));
+    // A stream is demoted always, for a period, or row by row.
+    let demoted = match app {
+        "a" => vec!["pod", "ns", "shard", "service_name"],
+        "b" if i > ROWS / 2 => vec!["pod", "shard", "service_name"],
+        "c" if random.index(3) > 0 => vec!["ns", "pod", "shard"],
+        _ => Vec::new(),
+    };
+    Row { labels, demoted, ..row(app, WINDOW + MINUTE + i as i64 * 13_000_000_007, i as u64, &line) }
+}
 
-impl Random {
-    pub(super) fn below(&mut self, bound: usize) -> usize {
-        self.0 = xxh3_64(&self.0.to_le_bytes());
-        self.0 as usize % bound
-    }
+pub(super) fn random_selector(random: &mut Random) -> String {
+    let matchers: Vec<&str> = (0..=random.index(2)).map(|_| random.one_of(&MATCHERS)).collect();
+    format!("{{{}}}", matchers.join(", "))
+}
 
-    pub(super) fn pick<T: Clone>(&mut self, items: &[T]) -> T {
-        items[self.below(items.len())].clone()
-    }
+pub(super) fn random_log_query(random: &mut Random) -> String {
+    format!("{} {}", random_selector(random), random.one_of(&STAGES))
+}
 
-    /// Generates row `i`. The lines have fields that collide with the labels.
-    fn row(&mut self, i: usize) -> Row {
-        let (app, inner, took) = (self.pick(&["a", "b", "c"]), self.below(2), self.below(100));
-        let line = match app {
-            "a" => format!(r#"{{"status":{},"pod":"in{inner}","took":{took}}}"#, self.pick(&[200, 404])),
-            _ => format!("pod=in{inner} took={took}"),
-        };
-        let mut labels = vec![
-            ("ns", self.pick(&["prod", "dev", "secret"]).to_owned()),
-            ("service_name", self.pick(&["web", "db"]).to_owned()),
-            ("shard", (1 + self.below(2)).to_string()),
-        ];
-        labels.extend((self.below(6) > 0).then(|| ("pod", format!("p{}", self.below(4)))));
-        // A stream is demoted always, for a period, or row by row.
-        let demoted = match app {
-            "a" => vec!["pod", "ns", "shard", "service_name"],
-            "b" if i > ROWS / 2 => vec!["pod", "shard", "service_name"],
-            "c" if self.below(3) > 0 => vec!["ns", "pod", "shard"],
-            _ => Vec::new(),
-        };
-        Row { labels, demoted, ..row(app, WINDOW + MINUTE + i as i64 * 13_000_000_007, i as u64, &line) }
-    }
-
-    pub(super) fn selector(&mut self) -> String {
-        let matchers: Vec<&str> = (0..=self.below(2)).map(|_| self.pick(&MATCHERS)).collect();
-        format!("{{{}}}", matchers.join(", "))
-    }
-
-    pub(super) fn log_query(&mut self) -> String {
-        format!("{} {}", self.selector(), self.pick(&STAGES))
-    }
-
-    pub(super) fn metric_query(&mut self) -> String {
-        self.pick(&METRICS).replace('@', self.pick(&["4h", "20m", "90s"])).replace('$', &self.log_query())
-    }
+pub(super) fn random_metric_query(random: &mut Random) -> String {
+    random.one_of(&METRICS).replace('@', random.one_of(&["4h", "20m", "90s"])).replace('$', &random_log_query(random))
 }
