@@ -41,7 +41,7 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(options: Options) -> Result<()> {
     let http =
-        reqwest::Client::builder().timeout(std::time::Duration::from_secs(60)).build().context("an HTTP client")?;
+        reqwest::Client::builder().timeout(std::time::Duration::from_mins(1)).build().context("an HTTP client")?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).context("the clock is before 1970")?.as_secs() as i64;
     let data = data::generate(options.seed, now);
     for url in [&options.url, &options.against] {

@@ -63,7 +63,7 @@ pub(crate) struct Options {
 }
 
 /// Time for which one body is retried before the run fails.
-const RETRY_FOR: Duration = Duration::from_secs(120);
+const RETRY_FOR: Duration = Duration::from_mins(2);
 
 /// Retry delay if the response has no `Retry-After` header.
 const RETRY_AFTER_DEFAULT: Duration = Duration::from_secs(1);
@@ -168,7 +168,7 @@ impl Pusher {
     }
 
     fn trusting(url: &str, org_id: Option<String>, ca_file: Option<&Path>) -> Result<Self> {
-        let mut http = reqwest::Client::builder().timeout(Duration::from_secs(60));
+        let mut http = reqwest::Client::builder().timeout(Duration::from_mins(1));
         if let Some(file) = ca_file {
             let pem = std::fs::read(file).with_context(|| format!("--ca-file {}", file.display()))?;
             http = http.tls_certs_only(reqwest::Certificate::from_pem_bundle(&pem).context("--ca-file")?);

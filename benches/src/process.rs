@@ -14,7 +14,7 @@ use skald_testkit::s3;
 /// The server's bucket.
 pub(crate) const BUCKET: &str = "skald";
 /// Timeout for startup and for shutdown.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 /// Polling interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 

@@ -17,7 +17,7 @@ const SLOW_INGESTER: &str = "ingester-2";
 /// The slow ingester stalls and runs in turn. The sum is no whole second, so that stalls hit all agents and refreshes.
 const STALL: Duration = Duration::from_millis(250);
 const BETWEEN_STALLS: Duration = Duration::from_millis(1050);
-const START_TIMEOUT: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_mins(1);
 /// Polls cost the measured processes CPU time, so they are rare.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 

@@ -20,7 +20,7 @@ use super::{
 use crate::{load::Pusher, url::escape};
 
 /// Longest wait for a response, and for the end of background work.
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_mins(10);
 /// A server is at rest if its processes use less than this share of a core each.
 const REST_CORES_MAX: f64 = 0.04;
 const REST_WINDOW: Duration = Duration::from_secs(1);

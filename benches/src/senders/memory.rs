@@ -7,7 +7,7 @@ use anyhow::Result;
 use crate::server;
 
 /// Length of a period of the report.
-const PERIOD: Duration = Duration::from_secs(60);
+const PERIOD: Duration = Duration::from_mins(1);
 
 /// A short run is divided into this many shorter periods.
 const PERIODS_MIN: u32 = 5;

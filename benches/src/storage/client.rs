@@ -86,7 +86,7 @@ impl QueryClient {
             .post(format!("{}/loki/api/v1/query_range", self.url))
             .header("content-type", "application/x-www-form-urlencoded")
             .header("cache-control", "no-cache")
-            .timeout(Duration::from_secs(300))
+            .timeout(Duration::from_mins(5))
             .body(form)
             .send()
             .await?;

@@ -123,7 +123,7 @@ pub fn handshake_error(port: SocketAddr, identity: Option<&Issued>, arguments: &
         let (cert, key) = identity.write(folder.path())?;
         command.arg("-cert").arg(cert).arg("-key").arg(key);
     }
-    Ok(String::from_utf8_lossy(&command.output().context("openssl cannot be started")?.stderr).into_owned())
+    Ok(String::from_utf8_lossy_owned(command.output().context("openssl cannot be started")?.stderr))
 }
 
 /// Generates a key and a certificate in `folder`. The certificate is signed by the authority in the directory `signer`,
@@ -144,5 +144,5 @@ fn request(folder: &Path, name: &str, extensions: &[&str], signer: Option<&Path>
 fn run(command: &mut Command) -> Result<String> {
     let output = command.output().context("openssl cannot be started")?;
     ensure!(output.status.success(), "openssl: {}", String::from_utf8_lossy(&output.stderr));
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    Ok(String::from_utf8_lossy_owned(output.stdout))
 }

@@ -1,6 +1,6 @@
 //! The conformance suite for [`BlobStore`]. Guarantees are numbered as in the trait's documentation.
 
-use std::io::Write;
+use std::{assert_matches, io::Write};
 
 use bytes::Bytes;
 use futures::future::join_all;
@@ -44,7 +44,7 @@ async fn reads(store: &dyn BlobStore) {
     }
     for range in [0..1_000_001, 1_000_000..1_000_001, 2_000_000..2_000_010] {
         let error = store.get_range("reads/object", range.clone()).await.unwrap_err();
-        assert!(matches!(error, BlobError::InvalidRange { .. }), "{range:?}: {error}");
+        assert_matches!(error, BlobError::InvalidRange { .. }, "{range:?}: {error}");
     }
     let ranges = [900_000..900_010, 0..10, 20..30, 5..25, 7..7, 400_000..500_000];
     let parts = store.get_ranges("reads/object", &ranges).await.unwrap();
@@ -65,7 +65,7 @@ async fn reads(store: &dyn BlobStore) {
             store.head(key).await.unwrap_err(),
         ];
         for error in errors {
-            assert!(matches!(error, BlobError::NotFound { .. }), "{key}: {error}");
+            assert_matches!(error, BlobError::NotFound { .. }, "{key}: {error}");
         }
     }
 }
@@ -91,7 +91,7 @@ async fn writes(store: &dyn BlobStore) {
     let large = tempfile::NamedTempFile::new().unwrap();
     large.as_file().set_len(OBJECT_BYTES_MAX + 1).unwrap();
     let error = store.create_from_file("create/large", large.path()).await.unwrap_err();
-    assert!(matches!(error, BlobError::TooLarge { .. }), "{error}");
+    assert_matches!(error, BlobError::TooLarge { .. }, "{error}");
     assert!(store.head("create/large").await.is_err());
 }
 
@@ -185,9 +185,9 @@ async fn bad_arguments(store: &dyn BlobStore) {
             store.delete(&[key.to_owned()]).await.unwrap_err(),
         ];
         for error in errors {
-            assert!(matches!(error, BlobError::InvalidKey { .. }), "{key:?}: {error}");
+            assert_matches!(error, BlobError::InvalidKey { .. }, "{key:?}: {error}");
         }
     }
     let error = store.list("a", None, 1).await.unwrap_err();
-    assert!(matches!(error, BlobError::InvalidKey { .. }), "{error}");
+    assert_matches!(error, BlobError::InvalidKey { .. }, "{error}");
 }

@@ -39,7 +39,7 @@ impl Memcached {
         stream.write_all(format!("{commands}\r\nquit\r\n").as_bytes()).await?;
         let mut responses = Vec::new();
         stream.read_to_end(&mut responses).await?;
-        Ok(String::from_utf8_lossy(&responses).into_owned())
+        Ok(String::from_utf8_lossy_owned(responses))
     }
 
     /// The keys of all stored items.

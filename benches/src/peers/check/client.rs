@@ -10,7 +10,7 @@ use skald_http_formats::NO_OPTIMIZATIONS;
 
 use crate::{load::Pusher, peers::address::Address, push::Body, url::escape};
 
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_mins(10);
 const MISSED_COLUMNS: &str = "skald_querier_missed_columns_total";
 
 pub(super) struct Client {
@@ -122,6 +122,8 @@ fn judge(usual: (u16, &str), plain: (u16, &str)) -> Verdict {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -134,8 +136,8 @@ mod tests {
         assert_eq!(judge((200, &sample("0.3")), (200, &sample("0.30000000000000004"))), Verdict::SameResults);
         assert_eq!(judge((400, "line 1"), (400, "line 2")), Verdict::BothRefused);
         for other in [(200, &sample("165")[..]), (200, &body("", 3)), (400, "refused")] {
-            assert!(matches!(judge((200, &sample("166")), other), Verdict::Different(_)), "{other:?}");
+            assert_matches!(judge((200, &sample("166")), other), Verdict::Different(_), "{other:?}");
         }
-        assert!(matches!(judge((500, "panic"), (500, "panic")), Verdict::Different(_)));
+        assert_matches!(judge((500, "panic"), (500, "panic")), Verdict::Different(_));
     }
 }

@@ -13,7 +13,7 @@ use std::{
 use crate::lines::LINE_BYTES_MAX;
 
 /// Where its writer cannot be seen, a file counts as finished once it is unchanged for this long.
-const QUIET_MIN: Duration = Duration::from_secs(60);
+const QUIET_MIN: Duration = Duration::from_mins(1);
 
 /// The files that processes have open for writing, listed on first use.
 #[derive(Debug, Default)]

@@ -1,4 +1,5 @@
 //! Ending the input early, so that all that was read still passes through the buffers and decoders.
+#![allow(unsafe_code, reason = "calls `poll()` of the C library")]
 
 use std::{
     fs::File,

@@ -207,6 +207,8 @@ fn integer<'de, D: Deserializer<'de>>(deserializer: D) -> Result<i64, D::Error> 
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn parse(body: &str) -> Envelope<QueryData> {
@@ -236,9 +238,9 @@ mod tests {
         let QueryResult::Matrix(series) = parse(matrix).data.result else { panic!("not a matrix") };
         assert_eq!((series[0].values[0].nanos(), &*series[0].values[0].1), (1_500_000_000, "NaN"));
         let vector = r#"{"data":{"resultType":"vector","result":[{"metric":{"a":"b"},"value":[1,"2"]}]}}"#;
-        assert!(matches!(parse(vector).data.result, QueryResult::Vector(v) if v[0].value == Point(1.0, "2".into())));
+        assert_matches!(parse(vector).data.result, QueryResult::Vector(v) if v[0].value == Point(1.0, "2".into()));
         let scalar = r#"{"data":{"resultType":"scalar","result":[1,"2"]}}"#;
-        assert!(matches!(parse(scalar).data.result, QueryResult::Scalar(p) if p.0 == 1.0));
+        assert_matches!(parse(scalar).data.result, QueryResult::Scalar(p) if p.0 == 1.0);
     }
 
     #[test]

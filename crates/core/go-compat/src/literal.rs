@@ -37,7 +37,7 @@ pub fn unquote(body: &str) -> Option<String> {
         return Some(body.to_owned());
     }
     let out = unescape(body, &['"'])?;
-    Some(String::from_utf8(out).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned()))
+    Some(String::from_utf8_lossy_owned(out))
 }
 
 /// Resolves Go's escapes in `body`, which may also escape the ASCII `quotes`. Returns `None` for an unknown or truncated

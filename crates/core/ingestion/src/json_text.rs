@@ -71,7 +71,7 @@ impl Token {
             out.push(b'\\');
             rest = &rest[at + 1..];
         }
-        Cow::Owned(String::from_utf8(out).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into()))
+        Cow::Owned(String::from_utf8_lossy_owned(out))
     }
 
     /// Spells `new` so that it can take the token's place. A number becomes a string unless `new` is a number.

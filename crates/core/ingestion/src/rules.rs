@@ -200,6 +200,8 @@ fn check_field(key: &str, name: &str, signs: &str) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -255,7 +257,7 @@ mod tests {
             let text = format!("[{{name: first, action: sample, ratio: 1}}, {{{rule}}}]");
             let problems = Rules::compile(&yaml_serde::from_str::<Vec<_>>(&text).unwrap()).unwrap_err();
             let expect = format!("ingestion_rules[1].{expect}");
-            assert!(matches!(&problems[..], [problem] if problem.starts_with(&expect)), "{rule}: {problems:?}");
+            assert_matches!(&problems[..], [problem] if problem.starts_with(&expect), "{rule}: {problems:?}");
         }
     }
 }

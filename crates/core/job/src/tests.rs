@@ -1,4 +1,4 @@
-use std::{cell::Cell, rc::Rc};
+use std::{assert_matches, cell::Cell, rc::Rc};
 
 use skald_memory::{Memory, Part};
 
@@ -38,7 +38,7 @@ fn a_limit_ends_the_part_and_anything_else_the_job() {
     let result = run(host(&memory, 3), || limited(LIMITS, || drop(Reservation::of(300 * MIB))));
     assert_eq!(result, Ok(Err(TooCostly::Memory(LIMITS.bytes))));
     let result = run(host(&memory, 3), || limited(LIMITS, || drop(Reservation::of(150 * MIB))));
-    assert!(matches!(result, Err(Interrupt::Shortage(_))), "{result:?}");
+    assert_matches!(result, Err(Interrupt::Shortage(_)));
     assert_eq!(memory.reserved(Part::Queries), 0);
     assert!(!is_limited());
 }
@@ -68,5 +68,5 @@ fn an_evicted_job_ends_at_its_next_checkpoint() {
         memory.observe(99 << 20);
         long_work();
     });
-    assert!(matches!(result, Err(Interrupt::Shortage(_))), "{result:?}");
+    assert_matches!(result, Err(Interrupt::Shortage(_)));
 }

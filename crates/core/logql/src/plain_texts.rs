@@ -11,7 +11,7 @@ const META: &str = r".+*?()[]{}^$";
 
 /// Returns the alternatives of `pattern`, or `None` if it has anything but literals.
 pub(crate) fn plain_texts(pattern: &str) -> Option<Vec<String>> {
-    let inner = pattern.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
+    let inner = pattern.strip_circumfix('(', ')');
     let alternatives = inner.map_or(pattern, |inner| inner.strip_prefix("?:").unwrap_or(inner));
     let mut texts = vec![String::new()];
     let mut chars = alternatives.chars();

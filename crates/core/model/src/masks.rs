@@ -2,6 +2,7 @@
 //!
 //! The starts of numbers and words are unpredictable. Finding them a block at a time, and handling them in a second,
 //! straight loop, avoids most branch mispredictions.
+#![allow(unsafe_code, reason = "uses vector instructions")]
 
 use std::ops::{BitAnd, Shr};
 

@@ -2,6 +2,7 @@
 //!
 //! In a sequence of length-prefixed values, each length is found only after the previous one has arrived from memory.
 //! Without hints, such waiting takes 4 % of the CPU time of pushes and flushes.
+#![allow(unsafe_code, reason = "uses the prefetch instruction")]
 
 /// Starts loading `bytes`.
 #[inline]

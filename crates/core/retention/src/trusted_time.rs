@@ -9,7 +9,7 @@ use std::time::Duration;
 use skald_model::Timestamp;
 
 /// Readings that are closer than this are kept as one. Clocks drift, and a bucket's may count whole seconds.
-const JITTER: Duration = Duration::from_secs(60);
+const JITTER: Duration = Duration::from_mins(1);
 
 /// Limit on the earlier readings. Further jumps are followed together with the last one.
 const READINGS_MAX: usize = 32;
@@ -35,10 +35,10 @@ pub struct TrustedTime {
 
 impl TrustedTime {
     /// Running time for which a jump forward must hold.
-    pub const HOLD: Duration = Duration::from_secs(2 * 3600);
+    pub const HOLD: Duration = Duration::from_hours(2);
 
     /// Sum of the jumps within [`Self::HOLD`] that are followed at once. Restarts look like small jumps.
-    pub const TOLERANCE: Duration = Duration::from_secs(15 * 60);
+    pub const TOLERANCE: Duration = Duration::from_mins(15);
 
     /// Begins with a reading that nothing contradicts.
     pub fn new(now: Timestamp) -> Self {

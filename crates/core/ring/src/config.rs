@@ -17,7 +17,7 @@ pub struct RingConfig {
 impl Default for RingConfig {
     /// Loki's defaults.
     fn default() -> Self {
-        Self { replication_factor: 3, heartbeat_timeout: Duration::from_secs(60), zone_awareness: false }
+        Self { replication_factor: 3, heartbeat_timeout: Duration::from_mins(1), zone_awareness: false }
     }
 }
 

@@ -38,9 +38,9 @@ pub fn decode_tokens(bytes: &[u8]) -> Result<Vec<u32>, TokenFileError> {
 
 /// Returns the text between the brackets.
 fn token_list(text: &str) -> Option<&str> {
-    let object = text.trim().strip_prefix('{')?.strip_suffix('}')?;
+    let object = text.trim().strip_circumfix('{', '}')?;
     let value = object.trim().strip_prefix("\"tokens\"")?.trim_start().strip_prefix(':')?;
-    value.trim().strip_prefix('[')?.strip_suffix(']')
+    value.trim().strip_circumfix('[', ']')
 }
 
 #[cfg(test)]

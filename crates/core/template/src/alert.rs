@@ -76,7 +76,7 @@ impl AlertTemplate {
         match Execution::new(tree, FILE, &NoRow { now: environment.now }, &mut out)
             .run_alert(dot(sample, environment), &host)
         {
-            Ok(()) => Ok(String::from_utf8_lossy(&out).into_owned()),
+            Ok(()) => Ok(String::from_utf8_lossy_owned(out)),
             Err(message) => Err(match host.unanswered.take() {
                 Some(missing) => RenderError::Missing(missing),
                 None => RenderError::Failed(message),

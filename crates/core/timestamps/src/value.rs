@@ -37,7 +37,7 @@ fn scientific(text: &str) -> Option<Timestamp> {
 }
 
 fn written(text: &str, zone: Option<&TimeZone>, now: Timestamp) -> Option<Timestamp> {
-    let text = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
+    let text = text.strip_circumfix('[', ']').unwrap_or(text);
     let (time, rest) = formats::with_zone(text.trim().as_bytes())?;
     // JavaScript adds the long name of the zone in parentheses.
     let is_whole = rest.is_empty() || time.has_zone() && rest.starts_with(b" (");

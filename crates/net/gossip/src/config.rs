@@ -66,11 +66,11 @@ impl Default for GossipConfig {
             join_members: Vec::new(),
             cluster_label: String::new(),
             gossip_interval: Duration::from_millis(200),
-            heartbeat_timeout: Duration::from_secs(60),
+            heartbeat_timeout: Duration::from_mins(1),
             // Loki uses 30 s. The state is small here, and a lost packet leaves it stale for this long.
             pull_push_interval: Duration::from_secs(10),
-            left_timeout: Duration::from_secs(300),
-            rejoin_interval: Duration::from_secs(60),
+            left_timeout: Duration::from_mins(5),
+            rejoin_interval: Duration::from_mins(1),
             dead_member_timeout: Duration::from_secs(30),
             encryption: None,
         }

@@ -20,7 +20,7 @@ const WAITING_MAX: usize = 12;
 /// Longest time without a message while heartbeats wait. Pings leave every second, unless a frozen peer holds them up.
 const WAIT_MS: u64 = 1200;
 /// Heartbeats wait at every hop, so with a shorter timeout they must not wait at all.
-const WAITING_TIMEOUT_MIN: Duration = Duration::from_secs(60);
+const WAITING_TIMEOUT_MIN: Duration = Duration::from_mins(1);
 /// A heartbeat after a longer silence is news: peers may count its member as failed, or soon will.
 const SILENCE_MS_MAX: u64 = 20_000;
 

@@ -100,7 +100,7 @@ async fn resolve_service(resolver: &TokioResolver, service: &str) -> io::Result<
 fn split_port(text: &str) -> (&str, Option<u16>) {
     let split = text.rsplit_once(':').and_then(|(name, port)| Some((name, Some(port.parse().ok()?))));
     let (name, port) = split.unwrap_or((text, None));
-    (name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name), port)
+    (name.strip_circumfix('[', ']').unwrap_or(name), port)
 }
 
 /// The local address of the route to the first join member that resolves and is not on loopback. Members that cannot

@@ -10,6 +10,7 @@ use crate::Gossip;
 use skald_ring::Rings;
 use skald_runtime::Clock;
 use std::{
+    assert_matches,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -32,7 +33,7 @@ pub(crate) async fn until(gossip: &Gossip, description: &str, condition: impl Fn
     let mut states = gossip.subscribe();
     let waiting = states.wait_for(|state| condition(state));
     let reached = tokio::time::timeout(TIMEOUT, waiting).await;
-    assert!(matches!(reached, Ok(Ok(_))), "waited in vain until {description}");
+    assert_matches!(reached, Ok(Ok(_)), "waited in vain until {description}");
 }
 
 /// A key of 24 bytes for each of `letters`.

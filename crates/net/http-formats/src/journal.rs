@@ -169,7 +169,7 @@ impl JournalParser {
         }
         self.open.has_message |= is_first_message;
         self.open.bytes += FIELD_BYTES + name.len() + value.len();
-        self.open.all.push((String::from_utf8_lossy(&name).into_owned(), value));
+        self.open.all.push((String::from_utf8_lossy_owned(name), value));
     }
 
     fn end_entry(&mut self) {

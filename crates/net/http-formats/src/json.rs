@@ -2,6 +2,8 @@
 //!
 //! They bypass a serializer because escaping and number formats are part of the contract, and responses are large.
 
+use std::fmt::NumBuffer;
+
 use skald_model::{
     Labels,
     masks::{BLOCK, for_each_block, mask},
@@ -138,7 +140,7 @@ pub fn log_entry<'a, P: ExactSizeIterator<Item = (&'a str, &'a str)>>(
     fields: &[[String; 3]],
 ) {
     out.extend_from_slice(b"[\"");
-    out.extend_from_slice(itoa::Buffer::new().format(timestamp_ns).as_bytes());
+    out.extend_from_slice(timestamp_ns.format_into(&mut NumBuffer::new()).as_bytes());
     out.extend_from_slice(b"\",");
     string(out, line);
     if let Some(sets) = categories {
@@ -169,7 +171,7 @@ pub fn plain(out: &mut Vec<u8>, value: impl std::fmt::Display) {
 
 /// Writes an integer, several times faster than [`plain`].
 pub fn integer(out: &mut Vec<u8>, value: u64) {
-    out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
+    out.extend_from_slice(value.format_into(&mut NumBuffer::new()).as_bytes());
 }
 
 /// Writes milliseconds as seconds, with at most three decimals and no trailing zeros.

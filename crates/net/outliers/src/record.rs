@@ -20,7 +20,7 @@ const PASSES_MIN: u32 = 3;
 const PASSES_MAX: u32 = 24;
 
 /// Time within which a failure is a relapse, and for which a peer that has gone may return to its record.
-pub(crate) const MEMORY: Duration = Duration::from_secs(60);
+pub(crate) const MEMORY: Duration = Duration::from_mins(1);
 
 /// Returns the worst status at which one of these peers gets calls.
 ///

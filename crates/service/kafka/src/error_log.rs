@@ -9,7 +9,7 @@ use std::{
 use parking_lot::Mutex;
 
 /// Minimum interval between two log lines of one kind.
-const INTERVAL: Duration = Duration::from_secs(300);
+const INTERVAL: Duration = Duration::from_mins(5);
 
 /// The kinds of errors that were logged.
 #[derive(Default)]

@@ -24,8 +24,8 @@ const SNAPPY_RATIO_MAX: usize = 32;
 
 /// How far before and after the record's timestamp a guessed time may be. A wrong guess could get the line rejected, and
 /// the tenant's limits cannot decide, because a record must always yield the same row.
-const GUESS_BEFORE_MAX: Duration = Duration::from_secs(24 * 3600);
-const GUESS_AFTER_MAX: Duration = Duration::from_secs(60);
+const GUESS_BEFORE_MAX: Duration = Duration::from_hours(24);
+const GUESS_AFTER_MAX: Duration = Duration::from_mins(1);
 
 /// The parts of a Kafka record that its [`Mapping`] uses.
 pub(crate) struct Record {

@@ -29,7 +29,7 @@ use examination::{Examination, Extent, Verdict, failure_of};
 /// Retries of a read after which its key is examined.
 const SUSPECT_AFTER_RETRIES: u32 = 3;
 /// Time for which reads of an unreadable key get one request each, and no new examination.
-const UNREADABLE_FOR: Duration = Duration::from_secs(60);
+const UNREADABLE_FOR: Duration = Duration::from_mins(1);
 /// Time without examinations after one has not found its object at fault. They would add to the store's load.
 const PAUSE: Duration = Duration::from_secs(2);
 /// The store is at fault if more keys await their examination, or more are suspected and unreadable together.

@@ -108,6 +108,8 @@ impl BlobStore for PrefixedStore {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::MemoryStore;
 
@@ -125,7 +127,7 @@ mod tests {
         assert_eq!(keys(&*bucket).await, ["a/log/1", "ab/log/1", "ab/log/2"]);
         assert_eq!(keys(&a).await, ["log/1"]);
         assert_eq!(a.get("log/2").await, Err(BlobError::NotFound { key: "log/2".into() }));
-        assert!(matches!(a.get("../ab/log/2").await, Err(BlobError::InvalidKey { .. })));
+        assert_matches!(a.get("../ab/log/2").await, Err(BlobError::InvalidKey { .. }));
         a.delete(&["log/1".into(), "log/2".into()]).await.unwrap();
         assert_eq!(keys(&*bucket).await, ["ab/log/1", "ab/log/2"]);
     }

@@ -15,8 +15,8 @@ use tokio::time::{Instant, timeout};
 use crate::transport::chain_text;
 
 /// Time before their expiry at which credentials are renewed: the shorter for Google, the longer for the others.
-const EARLY_MIN: Duration = Duration::from_secs(4 * 60);
-const EARLY_MAX: Duration = Duration::from_secs(5 * 60);
+const EARLY_MIN: Duration = Duration::from_mins(4);
+const EARLY_MAX: Duration = Duration::from_mins(5);
 
 /// Time that a request waits for a renewal while the old credentials are known to hold.
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(1);

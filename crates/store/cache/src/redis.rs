@@ -84,7 +84,7 @@ impl RedisConfig {
             tls: None,
             cluster_authorities: None,
             key_prefix: "skald/".to_owned(),
-            ttl: Duration::from_secs(24 * 60 * 60),
+            ttl: Duration::from_hours(24),
             get_timeout: Duration::from_millis(100),
             put_timeout: Duration::from_millis(500),
             value_bytes_max: 2 << 20,

@@ -7,7 +7,7 @@ use skald_limits::Limits;
 use skald_model::Timestamp;
 
 /// Longest time for which a row is assumed to stay in an ingester's memory, retried uploads included.
-const HOLD_TIME_MAX: Duration = Duration::from_secs(3600);
+const HOLD_TIME_MAX: Duration = Duration::from_hours(1);
 
 /// Access to the flushes of Skald's ingesters.
 pub trait Ingesters: Send + Sync {

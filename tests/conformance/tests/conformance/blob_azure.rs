@@ -1,6 +1,7 @@
 //! The Azure store against Azurite, including its error reporting.
 
 use std::{
+    assert_matches,
     future::pending,
     sync::{
         Arc,
@@ -89,16 +90,16 @@ async fn azure_errors_are_classified() {
         wrong.get("k").await.unwrap_err(),
         wrong.list("", None, 1).await.unwrap_err(),
     ] {
-        assert!(matches!(error, BlobError::Denied { .. }), "{error}");
+        assert_matches!(error, BlobError::Denied { .. }, "{error}");
         assert!(!error.to_string().contains("d3Jvbmc"), "{error}");
     }
     let missing = AzureStore::new(&AzureConfig { container: "missing".into(), ..good.clone() }).unwrap();
     for error in [missing.create("k", body()).await.unwrap_err(), missing.list("", None, 1).await.unwrap_err()] {
-        assert!(matches!(&error, BlobError::Other { reason, .. } if reason.contains("ContainerNotFound")), "{error}");
+        assert_matches!(&error, BlobError::Other { reason, .. } if reason.contains("ContainerNotFound"), "{error}");
     }
     drop(emulator);
     let error = AzureStore::new(&good).unwrap().create("k", body()).await.unwrap_err();
-    assert!(matches!(error, BlobError::Unavailable { .. }), "{error}");
+    assert_matches!(error, BlobError::Unavailable { .. }, "{error}");
 }
 
 /// A service principal exchanges its secret for a token and sends the token with each request.

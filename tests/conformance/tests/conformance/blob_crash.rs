@@ -1,9 +1,9 @@
 //! The filesystem store on a simulated disk. After a crash at any point, every created object is complete and no
 //! partial object exists. Further tests show that this check detects a missing sync.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
+use std::{assert_matches, collections::BTreeMap};
 
 use bytes::Bytes;
 use skald_blob::{BlobError, BlobStore, FilesystemStore};
@@ -133,7 +133,7 @@ async fn a_failed_sync_or_a_full_disk_fails_the_create_and_leaves_no_trace() {
     disk.set_capacity(Some(disk.used_bytes() + 10));
     let error = store.create("a/k", Bytes::from(vec![0; 100])).await.unwrap_err();
     assert!(error.is_transient(), "{error}");
-    assert!(matches!(store.get("a/k").await, Err(BlobError::NotFound { .. })));
+    assert_matches!(store.get("a/k").await, Err(BlobError::NotFound { .. }));
     assert_eq!(disk.used_bytes(), 1, "temporary files are removed");
     disk.set_capacity(None);
     store.create("a/k", Bytes::from_static(b"3")).await.unwrap();
@@ -152,7 +152,7 @@ async fn a_file_that_became_an_object_survives_without_its_own_name() {
     store.create_from_file("a/k", path).await.unwrap();
     assert_eq!(disk.used_bytes(), before, "nothing is copied");
     let error = store.create_from_file("a/k", path).await.unwrap_err();
-    assert!(matches!(error, BlobError::AlreadyExists { .. }), "{error}");
+    assert_matches!(error, BlobError::AlreadyExists { .. }, "{error}");
     disk.remove(path).unwrap();
     disk.crash(Loss::Everything);
     assert_eq!(open(&disk).unwrap().get("a/k").await.unwrap(), Bytes::from_static(b"content"));

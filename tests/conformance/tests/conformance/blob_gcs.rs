@@ -1,7 +1,7 @@
 //! The GCS store against the emulator and, because that lacks conditional writes, against a mock server that follows
 //! Google's documentation.
 
-use std::sync::Arc;
+use std::{assert_matches, sync::Arc};
 
 use bytes::Bytes;
 use futures::future::try_join_all;
@@ -97,5 +97,5 @@ async fn reads_and_overwrites_on_gcs_are_repeated() {
     bucket.faults.lock().clear();
     bucket.faults.lock().push_back(Fault::Reject(403));
     let error = store.list("", None, 1).await.unwrap_err();
-    assert!(matches!(error, BlobError::Denied { .. }), "{error}");
+    assert_matches!(error, BlobError::Denied { .. }, "{error}");
 }

@@ -1,5 +1,7 @@
 //! The S3 store against the test kit's server: the conformance suite, and error reporting under faults.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 use skald_blob::{BlobError, BlobStore, ProbeResult, S3Config, S3Store, probe_create_only};
 use skald_conformance::blob::blob_suite;
@@ -71,7 +73,7 @@ async fn a_create_is_sent_once_and_reports_ambiguous_outcomes() {
     }
     server.handle.fail_all();
     let error = store.create("create/down", Bytes::from_static(b"body")).await.unwrap_err();
-    assert!(matches!(error, BlobError::Throttled { .. }), "{error}");
+    assert_matches!(error, BlobError::Throttled { .. }, "{error}");
     server.handle.heal();
 }
 
@@ -148,16 +150,16 @@ async fn wrong_secrets_and_dead_servers_give_different_errors() {
         wrong.list("", None, 1).await.unwrap_err(),
     ];
     for error in errors {
-        assert!(matches!(error, BlobError::Denied { .. }), "{error}");
+        assert_matches!(error, BlobError::Denied { .. }, "{error}");
         assert!(!error.to_string().contains("wrong"), "{error}");
     }
     drop(server);
     let store = S3Store::new(&config).unwrap();
     let error = store.create("k", Bytes::from_static(b"x")).await.unwrap_err();
-    assert!(matches!(error, BlobError::Unavailable { .. }), "{error}");
+    assert_matches!(error, BlobError::Unavailable { .. }, "{error}");
     assert!(!error.to_string().contains("X-Amz-Signature"), "{error}");
     let found = probe_create_only(&store).await;
-    assert!(matches!(found, ProbeResult::Unreachable(BlobError::Unavailable { .. })), "{found:?}");
+    assert_matches!(found, ProbeResult::Unreachable(BlobError::Unavailable { .. }));
 }
 
 #[tokio::test(flavor = "multi_thread")]

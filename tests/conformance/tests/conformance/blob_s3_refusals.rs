@@ -1,12 +1,12 @@
 //! The S3 store and the startup probe against servers that lack a feature. A minimal mock server returns the responses
 //! from each service's documentation.
 
-use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
+use std::{assert_matches, collections::BTreeMap};
 
 use bytes::Bytes;
 use skald_blob::{
@@ -200,7 +200,7 @@ async fn an_invalid_endpoint_fails_immediately() {
     for endpoint in ["https://${S3_ENDPOINT}", "http://minio:port", "minio:9000", "http://my minio:9000", ""] {
         let config = S3Config { bucket: "logs".into(), endpoint: Some(endpoint.into()), ..S3Config::default() };
         let error = S3Store::new(&config).err().unwrap();
-        assert!(matches!(error, BlobError::Other { .. }), "{endpoint}: {error}");
+        assert_matches!(error, BlobError::Other { .. }, "{endpoint}: {error}");
     }
 }
 
@@ -248,7 +248,7 @@ async fn reads_are_repeated_after_every_status_that_may_pass() {
     for any in [(408, "RequestTimeout"), (500, "InternalError"), (502, "BadGateway")] {
         let (config, seen) = serve(Service { any: Some(any), ..GOOD });
         let error = S3Store::new(&config).unwrap().get("k").await.unwrap_err();
-        assert!(matches!(error, BlobError::Unavailable { .. }), "{error}");
+        assert_matches!(error, BlobError::Unavailable { .. }, "{error}");
         assert_eq!(seen.lock().unwrap().len(), 4, "{any:?}");
     }
 }
@@ -258,7 +258,7 @@ async fn reads_are_repeated_after_every_status_that_may_pass() {
 async fn minio_without_a_read_quorum_counts_as_throttling() {
     let (config, _) = serve(Service { any: Some((503, "SlowDownRead")), ..GOOD });
     let error = S3Store::new(&config).unwrap().get("k").await.unwrap_err();
-    assert!(matches!(error, BlobError::Throttled { .. }), "{error}");
+    assert_matches!(error, BlobError::Throttled { .. }, "{error}");
 }
 
 /// Fewer requests would not help, and a lowered rate would excuse the failing probes of writes.
@@ -269,7 +269,7 @@ async fn minio_without_a_write_quorum_is_an_outage_that_does_not_lower_the_rate(
     let store = skald_blob::open_paced(&skald_blob::StoreConfig::S3(config.into()), pacer.clone()).unwrap();
     for key in ["a", "b", "c", "d", "e"] {
         let error = store.create(key, Bytes::from_static(b"v")).await.unwrap_err();
-        assert!(matches!(&error, BlobError::Ambiguous { reason, .. } if reason.contains("no write quorum")), "{error}");
+        assert_matches!(&error, BlobError::Ambiguous { reason, .. } if reason.contains("no write quorum"), "{error}");
     }
     assert!(!pacer.status().is_lowered);
 }

@@ -22,7 +22,7 @@ fn evaluate(action: &str, record: &Record) -> Result<String, ()> {
     if operand == "div 1 0" {
         return Err(());
     }
-    if let Some(text) = operand.strip_prefix("contains \"").and_then(|rest| rest.strip_suffix("\" __line__")) {
+    if let Some(text) = operand.strip_circumfix("contains \"", "\" __line__") {
         return Ok(raw_bytes::as_read(&record.line).contains(text).to_string());
     }
     let value = match operand.strip_prefix('.') {

@@ -90,7 +90,7 @@ impl Server {
             };
             body.extend_from_slice(&chunk);
         }
-        let body = String::from_utf8_lossy(&body).into_owned();
+        let body = String::from_utf8_lossy_owned(body);
         if let Some(warning) = warning {
             assert!(is_export || warning.split("; ").all(|text| body.contains(text)), "no {warning} in {body}");
             self.warning.get_or_init(|| warning);

@@ -173,7 +173,7 @@ fn volumes_that_are_lost_at_once_give_a_warning_without_a_compactor() -> Result<
 
 #[test]
 fn history_is_read_from_the_bucket_only_with_the_setting() -> Result<()> {
-    for history_age in [None, Some(Duration::from_secs(2 * 3600))] {
+    for history_age in [None, Some(Duration::from_hours(2))] {
         let mut cluster = start(history_age)?;
         let environment = cluster.environment.clone();
         let question = |kind, age| Question::unfiltered(&environment, TENANT, kind).ending_ago(age);

@@ -12,7 +12,7 @@ use crate::line::{Label, Line};
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// The period of streams that no rule names. It is longer than the age of any line.
-const DEFAULT_PERIOD: Duration = Duration::from_secs(30 * 24 * 3600);
+const DEFAULT_PERIOD: Duration = Duration::from_hours(30 * 24);
 
 /// The shortest period of the rules.
 pub(crate) const SHORT_PERIOD: Duration = MINUTE.saturating_mul(25);

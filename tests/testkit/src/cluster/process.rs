@@ -275,7 +275,7 @@ impl Process {
             file.seek(SeekFrom::Start(len.saturating_sub(LOG_TAIL_BYTES)))?;
             let mut text = Vec::new();
             file.read_to_end(&mut text)?;
-            Ok(String::from_utf8_lossy(&text).into_owned())
+            Ok(String::from_utf8_lossy_owned(text))
         };
         read().unwrap_or_else(|e| format!("(no log: {e})"))
     }

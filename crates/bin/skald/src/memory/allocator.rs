@@ -1,4 +1,5 @@
 //! Tuning of the allocators, which retain some freed memory.
+#![allow(unsafe_code, reason = "calls the C functions of the allocators")]
 
 /// Gives the C library's allocator one arena per four cores instead of eight per core, unless `MALLOC_ARENA_MAX` is set.
 ///

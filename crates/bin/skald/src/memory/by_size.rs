@@ -3,6 +3,7 @@
 //! Pushes and queries allocate many small blocks and often free them on other threads, which mimalloc does much faster.
 //! Large blocks are most of the memory. They stay with the system's allocator, because any thread can make that return
 //! all freed memory at once. See `docs/decisions/allocator.md`.
+#![allow(unsafe_code, reason = "implements `GlobalAlloc`")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
 

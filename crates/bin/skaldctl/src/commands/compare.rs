@@ -28,8 +28,8 @@ use crate::{
 use report::{Answer, Report};
 
 /// The default range. It ends before the present, because the newest lines may have reached only one server.
-const LENGTH_DEFAULT: Duration = Duration::from_secs(3600);
-const AGE_DEFAULT: Duration = Duration::from_secs(60);
+const LENGTH_DEFAULT: Duration = Duration::from_hours(1);
+const AGE_DEFAULT: Duration = Duration::from_mins(1);
 
 /// The tenant that Loki logs while it has no tenants.
 const NO_TENANT: &str = "fake";

@@ -29,7 +29,7 @@ use flushes::Flushes;
 use report::Report;
 
 /// Time that an ingester may take to upload a memtable that has reached its age.
-const FLUSH_MARGIN: Duration = Duration::from_secs(60);
+const FLUSH_MARGIN: Duration = Duration::from_mins(1);
 
 /// Runs `import loki`.
 ///
@@ -136,6 +136,7 @@ async fn destination(args: &ImportLokiArgs, config: &Config) -> anyhow::Result<D
 ///
 /// The stages run on any of many threads, and each arena retains the memory freed in it. Importing 1 GB peaks at 457 MB
 /// with the default of eight arenas per core, and at 213 MB with two.
+#[allow(unsafe_code, reason = "calls `mallopt()` of the C library")]
 fn limit_arenas() {
     // SAFETY: `mallopt` takes two integers and rejects unknown ones.
     #[cfg(all(target_os = "linux", target_env = "gnu"))]

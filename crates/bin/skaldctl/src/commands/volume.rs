@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Step of `volume-range`, unless one is given.
-const STEP_DEFAULT: Duration = Duration::from_secs(3600);
+const STEP_DEFAULT: Duration = Duration::from_hours(1);
 
 /// Runs `volume-range`.
 ///

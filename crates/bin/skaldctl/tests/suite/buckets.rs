@@ -1,6 +1,6 @@
 //! Tests of `bucket verify`, `catalog inspect` and `segment inspect` on intact and deliberately damaged buckets.
 
-use std::{fs, path::PathBuf, sync::Arc};
+use std::{assert_matches, fs, path::PathBuf, sync::Arc};
 
 use skald_blob::{BlobStore, StoreConfig};
 use skald_catalog::{Catalog, Change, CommitId, Content, Entry, FlushBody, FlushOutcome, RootOutcome, keys};
@@ -38,7 +38,7 @@ impl Bucket {
         let consumed: CommitVector = [(alive, 1), (sealed.clone(), 1)].into_iter().collect();
         let change = Change { consumed, ended: vec![sealed], added, ..Change::default() };
         let commit = catalog.commit(&Content::genesis(0), CommitId(1), Timestamp(0), change).await.unwrap();
-        assert!(matches!(commit, RootOutcome::Committed(_)));
+        assert_matches!(commit, RootOutcome::Committed(_));
         Self { folder, store }
     }
 

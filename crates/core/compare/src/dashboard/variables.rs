@@ -307,7 +307,7 @@ fn lookup(body: &Value) -> Option<Lookup> {
         return Some(Lookup { label: label.to_owned(), selector: texts(&query["stream"]).concat() });
     }
     let arguments =
-        places.into_iter().find_map(|place| place.as_str()?.trim().strip_prefix("label_values(")?.strip_suffix(')'))?;
+        places.into_iter().find_map(|place| place.as_str()?.trim().strip_circumfix("label_values(", ')'))?;
     let (selector, label) = arguments.rsplit_once(',').unwrap_or(("", arguments));
     let selector = if selector.trim_start().starts_with('{') { selector.trim() } else { "" };
     Some(Lookup { label: label.trim().to_owned(), selector: selector.to_owned() })

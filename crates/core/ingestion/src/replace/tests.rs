@@ -1,5 +1,7 @@
 //! Tables of rules and texts, and properties of generated documents.
 
+use std::assert_matches;
+
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -125,7 +127,7 @@ fn mistakes_are_refused_or_warned_about() {
         ("relabel_configs: [{target_label: a, regex: '(a)', replacement: $2}]", "a group that its regex lacks"),
     ] {
         let warnings = rule_warnings(&[rule(keys)]);
-        assert!(matches!(&warnings[..], [warning] if warning.contains(expect)), "{keys}: {warnings:?}");
+        assert_matches!(&warnings[..], [warning] if warning.contains(expect), "{keys}: {warnings:?}");
     }
     assert_eq!(rule_warnings(&[rule(r#"regex: '\ba\n', selector: '{} |~ `\ba` |~ "\\ba"'"#)]), [""; 0]);
     assert_eq!(rule_warnings(&[rule(r#"replacement: 'C:\tmp', selector: '{} |> "a<_>" or "<_>a<_>"'"#)]), [""; 0]);

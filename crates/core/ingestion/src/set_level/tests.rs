@@ -1,5 +1,7 @@
 //! Tables of rules and lines, and generated statuses in every format.
 
+use std::assert_matches;
+
 use proptest::prelude::*;
 
 use super::*;
@@ -59,7 +61,7 @@ fn patterns_in_a_mapping_get_a_warning() {
     let warnings = |value: &str| rule_warnings(&[rule(&format!("field: a, mapping: {{'{value}': error}}"))]);
     for value in ["5..", r"5\d\d", "5*", "5[0-9]{2}", "500-599", "500|503", "500,503", ">=500", "fail.*"] {
         let expect = "ingestion_rules[0].mapping: its values are literal";
-        assert!(matches!(&warnings(value)[..], [warning] if warning.starts_with(expect)), "{value}");
+        assert_matches!(&warnings(value)[..], [warning] if warning.starts_with(expect), "{value}");
     }
     for value in ["5xx", "-1", "1.5", "*", "[E]", "not-found"] {
         assert_eq!(warnings(value), [""; 0], "{value}");

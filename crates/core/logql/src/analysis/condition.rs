@@ -327,15 +327,15 @@ fn as_copied(value: &LineCondition) -> LineCondition {
 
 /// Returns the label of a template of the form `{{.label}}`.
 fn only_label(template: &str) -> Option<&str> {
-    let label = template.strip_prefix("{{")?.strip_suffix("}}")?.trim_matches(' ').strip_prefix('.')?;
+    let label = template.strip_circumfix("{{", "}}")?.trim_matches(' ').strip_prefix('.')?;
     (!label.is_empty() && label_names::is_sanitized(label.as_bytes())).then_some(label)
 }
 
 /// Returns the text of a template of the form `{{ contains "text" __line__ }}`, if that has no escapes.
 fn contained_text(template: &str) -> Option<&str> {
-    let call = template.strip_prefix("{{")?.strip_suffix("}}")?.trim_matches(' ');
-    let quoted = call.strip_prefix("contains ")?.strip_suffix(" __line__")?.trim_matches(' ');
-    quoted.strip_prefix('"')?.strip_suffix('"').filter(|text| !text.contains(['"', '\\']))
+    let call = template.strip_circumfix("{{", "}}")?.trim_matches(' ');
+    let quoted = call.strip_circumfix("contains ", " __line__")?.trim_matches(' ');
+    quoted.strip_circumfix('"', '"').filter(|text| !text.contains(['"', '\\']))
 }
 
 /// Reduces the literals of a condition to their runs of kept characters. `is_kept` also learns whether case is ignored.

@@ -86,7 +86,7 @@ pub fn elements(array: &[u8]) -> Vec<String> {
         }
         let mut text = Vec::new();
         write_value(&array[start..scanner.at], &mut text);
-        elements.push(String::from_utf8_lossy(&text).into_owned());
+        elements.push(String::from_utf8_lossy_owned(text));
         if !scanner.accept(b',') {
             return elements;
         }

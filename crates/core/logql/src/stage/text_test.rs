@@ -67,7 +67,7 @@ pub fn wildcard_bytes_min(pattern: &str) -> Option<usize> {
 
 /// Returns the text between `before` and `after`, if that part of `pattern` is one literal without a newline.
 fn literal_between(before: &str, pattern: &str, after: &str) -> Option<Box<[u8]>> {
-    match plain_texts(pattern.strip_prefix(before)?.strip_suffix(after)?)?.as_slice() {
+    match plain_texts(pattern.strip_circumfix(before, after)?)?.as_slice() {
         [text] if is_one_line(text.as_bytes()) => Some(text.as_bytes().into()),
         _ => None,
     }

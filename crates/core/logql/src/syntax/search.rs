@@ -259,7 +259,7 @@ impl<'a> Lexer<'a> {
     /// without spaces often have it in prose.
     fn word_in_parentheses(&mut self, name: &str, text: &'a str) -> Option<SearchTerm> {
         let (value, rest) = text.split_at(self.word_len(text));
-        let word = value.strip_prefix('(')?.strip_suffix(')')?;
+        let word = value.strip_circumfix('(', ')')?;
         if word.is_empty() || word.starts_with(['-', '=']) || word.contains(['(', ')', '"', ':']) {
             return None;
         }

@@ -1,5 +1,7 @@
 //! Table-driven tests of canonical forms, layouts and error messages.
 
+use std::assert_matches;
+
 use super::{ast::*, *};
 use crate::parse::{parse, *};
 
@@ -236,7 +238,7 @@ fn hostile_queries_are_rejected_in_bounded_stack() {
     }
     let wide = format!(r#"{{a="b"}} | x=1{}"#, " or x=1".repeat(15_000));
     let Expr::Log(log) = parse(&wide).unwrap() else { panic!("a log query") };
-    assert!(matches!(&log.stages[0], Stage::LabelFilter(LabelFilter::Or(filters)) if filters.len() == 15_001));
+    assert_matches!(&log.stages[0], Stage::LabelFilter(LabelFilter::Or(filters)) if filters.len() == 15_001);
 }
 
 /// Queries of variable size, each with a repeat count that must be accepted. The five parts are the prefix, a repeated

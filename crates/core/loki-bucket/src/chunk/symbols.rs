@@ -58,7 +58,7 @@ impl Symbols {
 
 /// Turns a metadata name into the label name that Loki shows.
 fn normalise(raw: &[u8]) -> String {
-    let reserved = raw.strip_prefix(b"__").and_then(|rest| rest.strip_suffix(b"__"));
+    let reserved = raw.strip_circumfix(b"__", b"__");
     let mut name = String::new();
     for &byte in reserved.unwrap_or(raw) {
         if byte.is_ascii_alphanumeric() {

@@ -269,6 +269,8 @@ fn zstd_with(parameters: &[CParameter]) -> Result<zstd::bulk::Compressor<'static
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -310,6 +312,6 @@ mod tests {
     fn unknown_codecs_and_implausible_lengths_are_rejected() {
         let stored = Bytes::from_static(b"0123");
         assert_eq!(decompress(9, &stored, 4), Err(Fault::UnknownCodec(9)));
-        assert!(matches!(decompress(ZSTD, &stored, 1 << 40), Err(Fault::Malformed(_))));
+        assert_matches!(decompress(ZSTD, &stored, 1 << 40), Err(Fault::Malformed(_)));
     }
 }

@@ -1,6 +1,6 @@
 //! The container of format 2: groups, lanes and runs of minutes.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::{assert_matches, collections::BTreeSet, ops::Range};
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -218,7 +218,7 @@ fn a_folded_section_of_format_1_is_not_copied() {
     let entry = directory(&object).sections.remove(0);
     let (data, index) = (cut(&object, &entry.data), cut(&object, &entry.index));
     let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::default()).unwrap();
-    assert!(matches!(writer.copy_section(entry, &data, &index), Err(WriteError::OtherFormat)));
+    assert_matches!(writer.copy_section(entry, &data, &index), Err(WriteError::OtherFormat));
 }
 
 const NO_LINES: Columns = Columns { lines: LineSelection::None, metadata: MetadataSelection::All, arrivals: false };

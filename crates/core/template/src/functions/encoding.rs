@@ -66,7 +66,7 @@ fn decode_base64(text: &str) -> Result<String, String> {
         return Err(illegal_base64(body.min(text.len())));
     }
     let out = UNPADDED.decode(&digits[..body]).map_err(|_| illegal_base64(body))?;
-    Ok(String::from_utf8(out).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned()))
+    Ok(String::from_utf8_lossy_owned(out))
 }
 
 fn illegal_base64(at: usize) -> String {
@@ -82,7 +82,7 @@ pub(super) fn url(source: &str) -> String {
 /// Go's `url.QueryUnescape`, with Go's quoting in the error.
 fn decode_url(source: &str) -> Result<String, String> {
     let out = decode_form_value(source).map_err(|error| format!("invalid URL escape {}", quote(&error.escape)))?;
-    Ok(String::from_utf8(out).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned()))
+    Ok(String::from_utf8_lossy_owned(out))
 }
 
 fn html(source: &str) -> String {

@@ -51,7 +51,7 @@ fn alternatives(matcher: &Matcher) -> Option<Vec<(&str, String)>> {
     if matches!(matcher.op(), MatchOp::Eq | MatchOp::Ne) {
         return Some(vec![(text, text.to_owned())]);
     }
-    let list = text.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')).unwrap_or(text);
+    let list = text.strip_circumfix('(', ')').unwrap_or(text);
     list.split('|').map(|text| Some((text, literal(text)?))).collect()
 }
 

@@ -5,7 +5,7 @@ use crate::{ClearText, Encryption, Gossip, GossipConfig, GossipError, Lifecycler
 use skald_model::Writer;
 use skald_ring::{Instance, Rings, State};
 use skald_runtime::Clock;
-use std::{net::SocketAddr, time::Duration};
+use std::{assert_matches, net::SocketAddr, time::Duration};
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::watch,
@@ -247,6 +247,6 @@ async fn impossible_settings_are_named() {
         change(&mut config);
         Gossip::start(config, Clock::system()).await.err()
     };
-    assert!(matches!(start(|c| c.cluster_label = "l".repeat(300)).await, Some(GossipError::Label)));
-    assert!(matches!(start(|c| c.bind_addr = ([203, 0, 113, 1], 1).into()).await, Some(GossipError::Start { .. })));
+    assert_matches!(start(|c| c.cluster_label = "l".repeat(300)).await, Some(GossipError::Label));
+    assert_matches!(start(|c| c.bind_addr = ([203, 0, 113, 1], 1).into()).await, Some(GossipError::Start { .. }));
 }

@@ -150,7 +150,7 @@ fn damaged(error: std::io::Error) -> PushBodyError {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write;
+    use std::{assert_matches, io::Write};
 
     use super::*;
 
@@ -200,7 +200,7 @@ mod tests {
                 let cut = decode(names, Bytes::copy_from_slice(&body[..body.len() / 2]), 100, Allowance::unlimited());
                 assert!(cut.is_err() || cut.is_ok_and(|text| text.len() < TEXT.len()), "{names}");
                 let too_large = decode(names, Bytes::copy_from_slice(body), TEXT.len() - 1, Allowance::unlimited());
-                assert!(matches!(too_large, Err(PushBodyError::TooLarge { .. })), "{names}");
+                assert_matches!(too_large, Err(PushBodyError::TooLarge { .. }), "{names}");
             }
         }
         assert_eq!(

@@ -1,4 +1,4 @@
-use std::collections::HashSet;
+use std::{assert_matches, collections::HashSet};
 
 use skald_blob::{BlobStore, FaultPlan, NOT_SERVED};
 use skald_catalog::{Change, Extent, LossRecord, LossState, LossSubject};
@@ -89,7 +89,7 @@ async fn damage_in_the_bucket_is_reported_unless_an_earlier_copy_exists() {
             let intact = site.cluster.store.get(key).await.unwrap();
             damage.apply(&site.cluster.store, key).await;
             let faults = site.create().await.manifest.faults;
-            assert!(matches!(&faults[..], [fault] if fault.key == *key), "{damage:?} {faults:?}");
+            assert_matches!(&faults[..], [fault] if fault.key == *key, "{damage:?} {faults:?}");
 
             site.cluster.store.put(key, intact).await.unwrap();
             site.create().await;

@@ -1,4 +1,7 @@
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::{
+    assert_matches,
+    sync::atomic::{AtomicUsize, Ordering::Relaxed},
+};
 
 use futures::future::join_all;
 use skald_pace::Class;
@@ -172,7 +175,7 @@ async fn an_outage_gets_few_requests_and_is_soon_forgotten() {
     assert_eq!(query(&store, 50, 900).await, (0, 0, 3));
     assert!(paced.requests.load(Relaxed) < 250);
     tokio::time::sleep_until(back_at).await;
-    assert!(matches!(query(&store, 50, 900).await, (900, 0, ..=3)));
+    assert_matches!(query(&store, 50, 900).await, (900, 0, ..=3));
 }
 
 #[tokio::test(start_paused = true)]
@@ -231,7 +234,7 @@ async fn a_half_broken_object_leaves_no_lowered_rate_behind() {
         let (store, paced) =
             bucket(20, move |key, offset| if key == "seg/00" && offset < 15 { status } else { 200 }).await;
         let found = query(&store, 1, 30).await;
-        assert!(matches!(found, (15, 15, ..20)), "{status}: {found:?}");
+        assert_matches!(found, (15, 15, ..20), "{status}: {found:?}");
         assert!(paced.pacer.status().rate.is_infinite(), "{status}: {found:?}");
     }
 }

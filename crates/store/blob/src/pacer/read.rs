@@ -20,7 +20,7 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(15);
 /// The lowest speed of a read that has no deadline.
 const BYTES_PER_SECOND_MIN: u64 = 8 << 10;
 /// Time for which such a read is repeated while the store throttles it and serves others.
-const THROTTLED_MAX: Duration = Duration::from_secs(300);
+const THROTTLED_MAX: Duration = Duration::from_mins(5);
 
 /// Retries after other failures. A caller is waiting, so they are few and quick.
 const RETRIES_MAX: u32 = 3;

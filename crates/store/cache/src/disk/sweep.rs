@@ -11,16 +11,16 @@ use std::{
 use super::{Shared, bundles, files::Listed};
 
 /// Maximum age of a file of a running [`DiskCache`](crate::DiskCache).
-pub const DISK_AGE_MAX: Duration = Duration::from_secs(16 * 3600);
+pub const DISK_AGE_MAX: Duration = Duration::from_hours(16);
 
 /// Time between sweeps. Writes wait during one.
-const INTERVAL: Duration = Duration::from_secs(1800);
+const INTERVAL: Duration = Duration::from_mins(30);
 
 /// A sweep removes the files of this age, since the next one may come late.
 const REMOVAL_AGE: Duration = DISK_AGE_MAX.saturating_sub(INTERVAL.saturating_mul(2));
 
 /// A file that is dated further ahead was written under another clock, and may have any age.
-const SKEW_MAX: Duration = Duration::from_secs(300);
+const SKEW_MAX: Duration = Duration::from_mins(5);
 
 impl Shared {
     /// Sweeps, and enters the remaining files of an earlier run into the table. Returns the time of the sweep.

@@ -55,7 +55,7 @@ impl MemcachedConfig {
             discover,
             discovery_interval: Duration::from_secs(30),
             tls: None,
-            ttl: Duration::from_secs(24 * 60 * 60),
+            ttl: Duration::from_hours(24),
             get_timeout: Duration::from_millis(100),
             put_timeout: Duration::from_millis(500),
             item_bytes_max: 2 << 20,

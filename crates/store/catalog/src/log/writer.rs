@@ -29,7 +29,7 @@ use crate::{client::Catalog, error::CatalogError, keys, records::ClusterId};
 use inventory::{Inventory, StoredLog};
 
 /// Shortest time between two writes of the watermark record for the WAL position alone.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(60);
+const PROGRESS_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Outcome of [`LogWriter::commit`].
 #[derive(Clone, Debug, PartialEq, Eq)]

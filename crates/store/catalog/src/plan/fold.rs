@@ -27,7 +27,7 @@ pub struct FoldPolicy {
 impl Default for FoldPolicy {
     fn default() -> Self {
         Self {
-            fold_age: Duration::from_secs(300),
+            fold_age: Duration::from_mins(5),
             fold_bytes: 4 << 30,
             job_bytes_max: 512 << 20,
             job_objects_max: 64,

@@ -27,7 +27,7 @@ use crate::{
 /// Grace period for superseded roots and the objects that only they reference. Much longer than a query runs.
 ///
 /// It is not configurable: a reader that assumed a longer period than the compactor would find objects missing.
-pub const GRACE: Duration = Duration::from_secs(2 * 3600);
+pub const GRACE: Duration = Duration::from_hours(2);
 
 /// Returns the generation of the oldest root that must be kept: the newest one older than `grace`.
 ///

@@ -1,6 +1,7 @@
 //! Skald's side of a test: reads all rows, and commits as ingesters and compactors do.
 
 use std::{
+    assert_matches,
     collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
@@ -56,7 +57,7 @@ impl Skald {
     pub(crate) async fn commit(&self, change: Change) {
         let (base, id) = (self.content().await, CommitId(self.id().into()));
         let outcome = self.catalog.commit(&base, id, Timestamp(NOW), change).await.unwrap();
-        assert!(matches!(outcome, RootOutcome::Committed(_)));
+        assert_matches!(outcome, RootOutcome::Committed(_));
     }
 
     /// Commits a pushed row as a fold does, as a run of its own.

@@ -1,5 +1,7 @@
 //! Tests of the files that stay after their commit.
 
+use std::assert_matches;
+
 use skald_disk::{Loss, SimDisk};
 use skald_model::LogPosition;
 
@@ -81,7 +83,7 @@ fn a_full_disk_releases_files() {
     disk.set_capacity(Some(disk.used_bytes()));
     dir.release_flushed(&[dir.flushed()[0].position.clone()]).unwrap();
     assert_eq!(kept_records(&dir), [2]);
-    assert!(matches!(dir.kept_size(), (1, left) if left < bytes));
+    assert_matches!(dir.kept_size(), (1, left) if left < bytes);
 }
 
 /// Skald 1.4.0 reads only the manifest. It removes the kept files as leftovers, and leaves `flushed` as it is.

@@ -1,4 +1,5 @@
 //! The end of a push by a signal: the lines that were read are sent first, within a bounded time.
+#![allow(unsafe_code, reason = "sets and raises signals through the C library")]
 
 use std::{io, pin::pin, task::Poll, time::Duration};
 

@@ -114,7 +114,7 @@ fn write_chain(
 /// literals with an optional leading or trailing `.*`.
 fn quote_regex(pattern: &str) -> String {
     let plain = pattern.strip_prefix("(?i)").unwrap_or(pattern);
-    let plain = plain.strip_prefix('(').and_then(|inner| inner.strip_suffix(')')).unwrap_or(plain);
+    let plain = plain.strip_circumfix('(', ')').unwrap_or(plain);
     // An alternation of single characters counts as a character class.
     let is_class = plain.contains('|') && plain.split('|').all(|part| part.chars().count() == 1);
     let texts = plain == ".+" || (plain.split('|').all(is_literal) && !is_class);

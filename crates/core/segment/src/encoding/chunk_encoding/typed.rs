@@ -142,9 +142,9 @@ pub(crate) fn take(encoding: u8, bytes: &[u8], rows: usize) -> Result<LineColumn
     match encoding {
         INTEGERS => {
             let mut numbers = numbers::take_tagged(&mut reader, count)?.into_iter();
-            let mut text = itoa::Buffer::new();
+            let mut text = std::fmt::NumBuffer::new();
             fill(&mut out, &present, |bytes| {
-                bytes.extend_from_slice(text.format(numbers.next()?).as_bytes());
+                bytes.extend_from_slice(numbers.next()?.format_into(&mut text).as_bytes());
                 Some(())
             })?;
         }

@@ -1,5 +1,6 @@
 //! The filter code compiled for AVX2: 32-byte vectors, and single instructions to find, count and clear bits. Without
 //! these, building a page's tables takes 50% longer.
+#![allow(unsafe_code, reason = "uses vector instructions")]
 
 use std::arch::x86_64::{
     __m256i, _mm256_and_si256, _mm256_loadu_si256, _mm256_min_epu16, _mm256_movemask_epi8, _mm256_mullo_epi16,

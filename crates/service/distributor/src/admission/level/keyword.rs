@@ -6,6 +6,7 @@
 //! A key is no level word, and neither is a part of an address. Only `error` or `err` with a real text counts as a key.
 //!
 //! A word may follow a terminal colour code: `ESC[31m`, or the same with the escape character encoded by an agent.
+#![allow(unsafe_code, reason = "uses vector instructions")]
 
 use super::{
     HEADER_BYTES_MAX, delimited,

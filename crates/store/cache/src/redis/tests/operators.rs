@@ -1,6 +1,6 @@
 //! Production setups: logins, TLS, full servers, and clusters behind one address.
 
-use std::{path::Path, process::Command};
+use std::{assert_matches, path::Path, process::Command};
 
 use skald_tls::{ClientFiles, Source};
 
@@ -138,7 +138,7 @@ async fn one_address_may_be_a_cluster_behind_tls() {
     assert_eq!(found.iter().flatten().count(), keys.len(), "{:?}", cache.problem());
     for (node, _) in &nodes {
         let size = node.command(&["DBSIZE"]).await;
-        assert!(matches!(size, Some(redis::Value::Int(1..48))), "{size:?}");
+        assert_matches!(size, Some(redis::Value::Int(1..48)));
     }
 }
 

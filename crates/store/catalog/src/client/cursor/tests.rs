@@ -1,4 +1,7 @@
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::{
+    assert_matches,
+    sync::atomic::{AtomicU64, Ordering},
+};
 
 use skald_blob::{BlobStore, MemoryStore, MeteredStore, Operation};
 use skald_model::Timestamp;
@@ -82,9 +85,9 @@ async fn only_one_commit_wins_a_generation() {
     let setup = Setup::new();
     let base = Content::genesis(0);
     let commit = |id| setup.catalog.commit(&base, CommitId(id), Timestamp(0), Change::default());
-    assert!(matches!(commit(1).await.unwrap(), RootOutcome::Committed(_)));
-    assert!(matches!(commit(2).await.unwrap(), RootOutcome::Lost));
-    assert!(matches!(commit(1).await.unwrap(), RootOutcome::Committed(_)), "the same attempt again is no loss");
+    assert_matches!(commit(1).await.unwrap(), RootOutcome::Committed(_));
+    assert_matches!(commit(2).await.unwrap(), RootOutcome::Lost);
+    assert_matches!(commit(1).await.unwrap(), RootOutcome::Committed(_), "the same attempt again is no loss");
 }
 
 /// Neither leads to repeated searches for a newer root.
@@ -99,7 +102,7 @@ async fn a_newest_root_that_was_replaced_or_lacks_a_page_is_reported() {
     setup.store.put(&key, other.encode()).await.unwrap();
     setup.seconds.store(GRACE.as_secs(), Ordering::Relaxed);
     let error = cursor.refresh().await.unwrap_err();
-    assert!(matches!(&error, CatalogError::Replaced { key: replaced } if *replaced == key), "{error}");
+    assert_matches!(&error, CatalogError::Replaced { key: replaced } if *replaced == key, "{error}");
     assert_eq!(cursor.content().root().commit, CommitId(1));
 
     let page = encode_page(2, &[entry("seg/0/x", section("t", 0, 9, 0, "a1"))]).0;
@@ -111,7 +114,7 @@ async fn a_newest_root_that_was_replaced_or_lacks_a_page_is_reported() {
     let mut reader = RootCursor::new(catalog, MonotonicClock::new(|| Duration::ZERO), GRACE);
     let view = View::new(reader.refresh().await.unwrap().clone());
     let error = setup.catalog.find_left_out(&view, &tenant("t"), Timestamp(0)..Timestamp(9)).await.unwrap_err();
-    assert!(matches!(&error, CatalogError::LostPage { key, .. } if *key == missing), "{error}");
+    assert_matches!(&error, CatalogError::LostPage { key, .. } if *key == missing, "{error}");
     for (owner, from) in [("u", 0), ("t", 10)] {
         let found = setup.catalog.find_left_out(&view, &tenant(owner), Timestamp(from)..Timestamp(99)).await;
         assert_eq!(found.unwrap(), [], "other tenants and times do not need the page");

@@ -1,6 +1,9 @@
-use std::sync::{
-    Arc,
-    atomic::{AtomicI64, Ordering::Relaxed},
+use std::{
+    assert_matches,
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering::Relaxed},
+    },
 };
 
 use bytes::Bytes;
@@ -199,7 +202,7 @@ async fn the_wal_position_is_stored_once_a_minute_and_shows_an_older_volume() {
 async fn a_lost_catalog_is_no_gap() {
     let bucket = Rig::with("--").await;
     bucket.store.put(&keys::root_copy_key(0), Bytes::from_static(b"damaged")).await.unwrap();
-    assert!(matches!(bucket.log_writer().check(&volume(2)).await, Err(CatalogError::Lost { .. })));
+    assert_matches!(bucket.log_writer().check(&volume(2)).await, Err(CatalogError::Lost { .. }));
 }
 
 #[tokio::test]
@@ -285,10 +288,10 @@ async fn a_bucket_is_known_by_its_id_or_by_a_registration() {
     let bucket = Rig::with("").await;
     let mut log = bucket.log_writer();
     let foreign = Volume { bucket: Some(Bucket { cluster: ClusterId(2), ..BUCKET }), writer: writer("b"), ..volume(0) };
-    assert!(matches!(log.check(&foreign).await, Err(CatalogError::ForeignVolume { .. })));
+    assert_matches!(log.check(&foreign).await, Err(CatalogError::ForeignVolume { .. }));
     assert_eq!(log.check(&Volume { bucket: None, ..volume(0) }).await.unwrap().bucket, BUCKET);
     bucket.store.put(keys::CLUSTER_KEY, Bytes::from_static(b"damaged")).await.unwrap();
-    assert!(matches!(log.check(&foreign).await, Err(CatalogError::ForeignVolume { .. })));
+    assert_matches!(log.check(&foreign).await, Err(CatalogError::ForeignVolume { .. }));
     assert!(!log.check(&volume(0)).await.unwrap().changes(&volume(0)));
     assert_eq!(bucket.catalog().cluster_id().await.unwrap(), Some(CLUSTER));
     assert_eq!(bucket.catalog().writers().await.unwrap(), [writer("a")]);
@@ -352,5 +355,5 @@ async fn a_cluster_id_that_is_not_served_comes_from_a_watermark_record() {
     assert_eq!(commit(&mut rig.log_writer(), 2).await, "committed");
     assert_eq!(commit(&mut log, 3).await, "committed");
     let foreign = Volume { bucket: Some(Bucket { cluster: ClusterId(2), ..BUCKET }), writer: writer("b"), ..volume(0) };
-    assert!(matches!(log.check(&foreign).await, Err(CatalogError::ForeignVolume { .. })));
+    assert_matches!(log.check(&foreign).await, Err(CatalogError::ForeignVolume { .. }));
 }

@@ -17,7 +17,7 @@ use crate::{client::Catalog, error::CatalogError, state::age};
 
 /// An archive is written once this many settled requests are outside of one, or one of them has reached [`LOOSE_AGE`].
 const LOOSE_MAX: usize = 16;
-const LOOSE_AGE: Duration = Duration::from_secs(30 * 86_400);
+const LOOSE_AGE: Duration = Duration::from_hours(30 * 24);
 
 /// The outcome of [`DeleteLedger::archive`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// Older rows have had their last merge, so validators of their sections serve as well and need no index.
-pub(super) const AGE_MAX: Duration = Duration::from_secs(48 * 3600);
+pub(super) const AGE_MAX: Duration = Duration::from_hours(2 * 24);
 /// Number of the newest sections whose sums are used, and of those whose indexes one task loads for them.
 const SECTIONS_MAX: usize = 512;
 const LOADS_MAX: usize = 64;
