@@ -31,6 +31,26 @@
 //!
 //! [`ParseError`] and [`QueryError`] use Loki's messages, because clients match on them.
 //! [`ParseError::with_hint`] appends the likely fix.
+//!
+//! # Example
+//!
+//! Parse a log query, and select the rows that pass the query's stages:
+//!
+//! ```
+//! use skald_logql::{Pipeline, parse_log_selector};
+//! use skald_model::{Labels, RowsBuilder, Timestamp};
+//!
+//! let labels = Labels::from_pairs([("app", "shop")]);
+//! let mut rows = RowsBuilder::new();
+//! rows.push(&labels, Timestamp(1), 1, b"path=/cart status=200", []);
+//! rows.push(&labels, Timestamp(2), 2, b"path=/pay status=503", []);
+//!
+//! let query = parse_log_selector(r#"{app="shop"} | logfmt | status >= 500"#)?;
+//! let mut passing = Vec::new();
+//! Pipeline::compile(&query, Timestamp(3))?.select(&rows.finish(), &mut passing)?;
+//! assert_eq!(passing, [1]);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 #[doc(hidden)]
 pub mod analysis;

@@ -40,6 +40,43 @@
 //! The crate does no I/O (callers fetch the ranges) and is unaware of object keys, the catalog and matchers. Every
 //! decoder is safe on hostile input: it returns a [`SegmentError`], never panics, and allocates only in proportion to
 //! its input.
+//!
+//! # Example
+//!
+//! Write an object with one section, and read one stream from the object:
+//!
+//! ```
+//! use std::ops::Range;
+//!
+//! use bytes::Bytes;
+//! use skald_model::{CommitVector, Labels, RowsBuilder, TenantId, Timestamp};
+//! use skald_segment::{Columns, Level, ObjectWriter, SectionIndex, SectionKey, WriterOptions, plan_read, sort_rows};
+//!
+//! let mut rows = RowsBuilder::new();
+//! rows.push(&Labels::from_pairs([("app", "shop")]), Timestamp(10), 1, b"order placed", []);
+//! rows.push(&Labels::from_pairs([("app", "mail")]), Timestamp(20), 2, b"receipt sent", []);
+//!
+//! let key = SectionKey { shard: 0, tenant: TenantId::new("acme")?, window_start: Timestamp(0), window_len: 100 };
+//! let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::default())?;
+//! writer.begin_section(key, Level::FLUSHED, 1, CommitVector::default())?;
+//! for sorted in sort_rows(vec![rows.finish()]) {
+//!     writer.push(&sorted)?;
+//! }
+//! let (object, directory) = writer.finish(None)?;
+//!
+//! // A querier would fetch these ranges from the bucket.
+//! let object = Bytes::from(object);
+//! let fetch = |range: &Range<u64>| object.slice(range.start as usize..range.end as usize);
+//!
+//! let section = &directory.sections[0];
+//! let index = SectionIndex::decode(section, &fetch(&section.index))?;
+//! let is_shop = |labels: &Labels| labels.get("app") == Some("shop");
+//! let plan = plan_read(&index, &is_shop, Timestamp(0), Timestamp(100), &Columns::ALL);
+//! let page = &plan.pages[0];
+//! let found = page.decode(&Vec::from_iter(page.ranges.iter().map(fetch)))?;
+//! assert_eq!((found.len(), found.lines.get(0)), (1, &b"order placed"[..]));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 mod columns;
 mod encoding;
 mod error;

@@ -17,6 +17,49 @@
 //! - [`Damage`]: the records that a file has lost, according to its index.
 //! - [`WalDir`]: a locked directory with its manifest, and replay.
 //! - [`Wal`]: the writer thread, with group commit and an fdatasync before each acknowledgement.
+//!
+//! # Example
+//!
+//! Append a push, cut the power of a simulated disk, and replay the push:
+//!
+//! ```
+//! use std::{path::Path, sync::Arc};
+//!
+//! use skald_disk::{Loss, SimDisk};
+//! use skald_model::{BatchId, TenantId, Writer};
+//! use skald_wal::{Owner, Record, Rotated, SyncMode, Wal, WalDir, WalOptions};
+//!
+//! /// A memtable that never asks for a rotation.
+//! struct NeverFull;
+//!
+//! impl Owner for NeverFull {
+//!     fn is_full(&mut self, _: usize) -> bool {
+//!         false
+//!     }
+//!
+//!     fn rotated(&mut self, _: Rotated) {}
+//! }
+//!
+//! let (disk, writer) = (SimDisk::new(0), Writer::new("ingester-0").expect("a valid name"));
+//! let open = || WalDir::inspect(Arc::new(disk.clone()), Path::new("/wal"), writer.clone(), 7)?.open();
+//!
+//! let empty = open()?;
+//! let options = WalOptions { sync: SyncMode::Always, file_bytes_max: 1 << 20 };
+//! let wal = Wal::start(empty.dir, empty.active, options, Box::new(NeverFull))?;
+//! let id = BatchId { distributor: "distributor-0".to_owned(), number: 1 };
+//! let push = Record::of_batches(TenantId::new("acme")?, id, vec!["an encoded batch".into()]);
+//! futures::executor::block_on(wal.append(push.encode()?, |_| {}))?;
+//!
+//! disk.crash(Loss::Everything);
+//!
+//! let recovered = open()?;
+//! let mut replayed = Vec::new();
+//! for file in recovered.active {
+//!     recovered.dir.replay(file, &mut |record, _| replayed.push(record))?;
+//! }
+//! assert_eq!(replayed, [push]);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 mod cluster;
 mod coverage;
 mod damage;

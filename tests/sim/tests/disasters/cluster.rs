@@ -121,6 +121,8 @@ impl Cluster {
             Role::Querier(_) => start.querier().boxed(),
         };
         let is_ruler = matches!(role, Role::Ruler(_));
+        // The blocking work of these roles waits for their own tasks, and so needs real threads. The operating system
+        // schedules the threads, so a seed need not repeat the same history.
         let has_workers = is_ruler || matches!(role, Role::Querier(_) | Role::Frontend(_));
         let process = Process::new(if has_workers { Blocking::OnThreads } else { Blocking::Inline }, is_ruler)?;
         let starting = process.handle().spawn(starting);

@@ -21,7 +21,8 @@
 //! - `cluster`: starts, kills and runs the processes. `roles` assembles their services from an `environment`.
 //! - `process`, `network`, `http`, `storage`: the simulated infrastructure. `coverage`: what the histories have reached.
 //!
-//! A failure prints its seed, and `SKALD_SIM_SEED=<seed>` reruns that history alone with the services' logs.
+//! A failure prints its seed, and `SKALD_SIM_SEED=<seed>` reruns that history alone with the services' logs. Queriers,
+//! frontends and rulers work on real threads, so a failure may need several runs to appear again.
 
 mod alerting;
 mod brownout;

@@ -49,7 +49,7 @@ pub(crate) enum Form {
     Pairs,
     /// The only member is the whole line.
     Line,
-    /// The paths do not tell what a parser finds.
+    /// The row needs the parser, because the paths do not tell which labels the parser finds.
     Doubtful,
 }
 

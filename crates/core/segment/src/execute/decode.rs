@@ -17,17 +17,17 @@ use crate::{
 /// The selected rows of a page that may meet a condition.
 #[derive(Debug, Default)]
 pub struct Matching {
-    /// The rows, in sorted order. Not all of them need to meet the condition.
+    /// The rows, in sorted order. Some rows may not meet the condition.
     pub rows: Rows,
     /// The number of rows that were searched and left out.
     pub omitted_rows: u64,
-    /// The bytes of their lines, which may be an estimate.
+    /// The bytes of the omitted rows' lines, which may be an estimate.
     pub omitted_bytes: u64,
 }
 
 impl<'a> FetchedPage<'a> {
-    /// Opens the columns of the page without loading any, for a `selection` of this `precision`. The page has a head if a plan
-    /// `reads_description`.
+    /// Opens the page for a `selection` of this `precision`, without loading any column. The page's head is decoded only if
+    /// the plan `reads_description`.
     pub(crate) fn open(
         &self,
         reads_description: bool,
@@ -38,7 +38,7 @@ impl<'a> FetchedPage<'a> {
         let head = reads_description.then(|| self.head()).transpose()?;
         let page = OpenPage::new(head, self.payloads(), read.rows, read.line_bytes);
         let mut page = page.map_err(|fault| read.fail_lines(fault))?;
-        // Some columns are stored relative to the timestamps. A plan that reads such a column has asked for them.
+        // Some columns are stored relative to the timestamps. A plan that reads such a column fetches the timestamps.
         if precision != Precision::Exact && fetched.has(&read.timestamps_chunk()?.range()) {
             selection.set_timestamps(&read.timestamps(fetched)?);
         } else if precision != Precision::Exact {
@@ -47,7 +47,8 @@ impl<'a> FetchedPage<'a> {
         Ok(page)
     }
 
-    /// Decodes the selected rows of a page that was planned whole. It may leave out rows whose lines do not meet `condition`.
+    /// Decodes the selected rows of a page for which all columns were requested. The result may leave out rows whose lines
+    /// do not meet `condition`.
     pub(crate) fn decode(&self, condition: &LineCondition) -> Result<Matching, SegmentError> {
         let Self { read, fetched, .. } = *self;
         read.check_encoding()?;
@@ -68,7 +69,7 @@ impl<'a> FetchedPage<'a> {
         Ok(Matching { rows: self.rows(&mut page, &selection)?, omitted_rows, omitted_bytes })
     }
 
-    /// Restores the rows of a `selection` with all their planned columns.
+    /// Restores the rows of a `selection`, with every column that the plan requested.
     pub(crate) fn rows(&self, page: &mut OpenPage<'_>, selection: &Selection) -> Result<Rows, SegmentError> {
         if selection.is_empty() {
             return Ok(Rows::default());
@@ -96,7 +97,7 @@ impl PageRead {
             return Ok(Matching::default());
         }
 
-        // The text is decoded first if there is a condition, because it may rule out the page.
+        // With a condition, the text is decoded first, because a search of the text may rule out the whole page.
         let mut page = TextPage::default();
         let is_search = *condition != LineCondition::Always;
         self.decode_chunks(fetched, &mut page, |column| is_search && column == Column::Lines)?;
@@ -117,7 +118,7 @@ impl PageRead {
             return self.decode_found(fetched, page, &hits, timestamps, &ranges);
         }
 
-        // Streams share pages, so the rows before the first selected one and after the last are often most of them.
+        // Streams share pages, so most rows often lie before the first selected row or after the last.
         page.span = first_run.start..last_run.end;
         self.decode_chunks(fetched, &mut page, |column| match column {
             Column::Timestamps => false,
@@ -167,7 +168,7 @@ impl PageRead {
     }
 }
 
-/// Returns the `picked` rows of a page. `span` has the rows from the first of them to the last, and no runs.
+/// Returns the `picked` rows of a page. `span` has all rows from the first picked row to the last, and no runs.
 fn pick(span: Rows, picked: &[(Labels, Range<usize>)]) -> Rows {
     let first = picked.first().map_or(0, |(_, range)| range.start);
     if picked.windows(2).any(|pair| pair[0].1.end != pair[1].1.start) {

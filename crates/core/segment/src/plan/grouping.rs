@@ -1,7 +1,18 @@
 //! Plans a grouping of rows, in which one example line can stand for each group.
 //!
-//! Rows share an example if they have the same *class*, which is the text of the example, and agree in the compared columns.
-//! The example is printed from the members of the path index, or from a shape.
+//! Rows share an example if they have the same *class*, which is the example's fixed text, and agree in the compared columns.
+//! The example is printed from the members of the path index, or from a shape. A row's *code* is the number of the row's shape.
+//!
+//! For instance, `sum by (level)` after `| json` reads only the member `"level":"_"`, and compares only that member's column:
+//!
+//! | Line | Code | Class | Group | Example |
+//! |---|--:|--:|--:|---|
+//! | `{"level":"info","took":3}` | 0 | 0 | 0 | `{"level":"info"}` |
+//! | `{"level":"info","user":"bob"}` | 1 | 0 | 0 | `{"level":"info"}` |
+//! | `{"level":"error","user":"eve"}` | 1 | 0 | 1 | `{"level":"error"}` |
+//!
+//! Both shapes have the member, so all three rows have one class, and the parser runs on two examples instead of three lines.
+//! A line without `level` would have another class.
 
 use std::{hash::Hash, sync::Arc};
 
@@ -19,28 +30,28 @@ use crate::columns::{
     shapes::MARK,
 };
 
-/// The way in which rows are grouped, and their examples are printed.
+/// Says how to group rows, and how to print each group's example.
 #[derive(Debug)]
 pub(crate) struct Grouping {
     pub(crate) classes: ByCode<u32>,
     pub(crate) class_count: usize,
-    /// The rows that get a group each, because hardly two of their examples are alike.
+    /// The rows that get a group each, because hardly two of these rows have the same example.
     pub(crate) alone: Codes,
     pub(crate) compared: Vec<ColumnRead>,
     pub(crate) forms: ByCode<Form>,
-    /// The examples of the rows whose form is not doubtful.
+    /// Prints the examples of the rows that the path index describes.
     pub(crate) members: Vec<MemberText>,
-    /// The examples of the other rows.
+    /// Prints the examples of the rows that need the parser on the whole shape, which is what [`Form::Doubtful`] means.
     pub(crate) shapes: Option<Printing>,
 }
 
-/// The way in which a member of the path index is printed.
+/// Says how to print a member of the path index, such as `"level":"_"`.
 #[derive(Debug)]
 pub(crate) struct MemberText {
-    /// The rows in which it is read, as far as they are among its holders.
+    /// The rows for which the query reads the member. Only those rows that are also in `holders` have the member.
     pub(crate) codes: Codes,
     pub(crate) holders: Holders,
-    /// The texts before, between and after its slots.
+    /// The texts before, between and after the member's slots, such as `"level":"` and `"`.
     pub(crate) texts: Vec<Vec<u8>>,
     /// The column of each slot.
     pub(crate) columns: Vec<ColumnRead>,
@@ -61,7 +72,7 @@ impl MemberText {
             let column = inputs.member_column(source, &source.head(head)?.0, (&holders, &codes), head);
             columns.push(ColumnRead { column, codes: codes.clone() });
         }
-        // A slot is a mark, and the byte of its ending.
+        // A slot takes two bytes: a mark, and the slot's ending.
         let mut parts = member.text.split(|&byte| byte == MARK);
         let first = parts.next().map(<[u8]>::to_vec);
         let texts: Option<Vec<_>> =
@@ -71,7 +82,7 @@ impl MemberText {
     }
 }
 
-/// Collects the columns that the slots of many shapes read, each with its codes. `Tag` is the purpose of a read.
+/// Collects the columns that the slots of many shapes read, and each column's codes. `Tag` is the purpose of a read.
 pub(super) struct ReadsByColumn<Tag> {
     positions: HashMap<(usize, Tag), usize>,
     pub(super) reads: Vec<(usize, Tag, Vec<usize>)>,
@@ -95,7 +106,7 @@ impl<Tag: Clone + Eq + Hash> ReadsByColumn<Tag> {
     }
 }
 
-/// A grouping while its members and shapes are added.
+/// Builds a [`Grouping`] from members and shapes.
 pub(super) struct GroupingBuilder {
     classes: Vec<u32>,
     /// An upper bound on the classes.
@@ -211,7 +222,8 @@ impl Grouping {
     }
 }
 
-/// Returns whether a use compares a whole object. An object is stored as one value because hardly two are alike.
+/// Returns whether the query compares a whole JSON object. An object is stored as one value only if hardly two objects are
+/// alike, so grouping by the object would save nothing.
 pub(super) fn compares_object(head: &PageHead<'_>, code: usize, used: &ShapeUse) -> bool {
     let Some(shape) = head.shape(code) else { return true };
     used.compared.iter().any(|&slot| {

@@ -15,21 +15,22 @@ use crate::{
 /// The progress of a copy.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct State {
-    /// The query, the range as it was given, the source and the target.
+    /// Identifies the copy: the query, the range as the user wrote it, the source and the target.
     job: String,
-    /// The end of the range. It is fixed at the first start, because `now` moves.
+    /// The end of the range. The first start fixes the end, because `now` moves.
     pub(super) end_ns: i64,
-    /// The target has answered the pushes of all lines before this time. Stored order changes with every merge.
+    /// The target has answered the pushes of all lines before this time. Progress is a time, and no
+    /// position, because the order of stored lines changes with every merge.
     pub(super) reached_ns: i64,
-    /// All lines before that time, for the count at the end.
+    /// Counts of all lines before `reached_ns`, for the check at the end of the copy.
     pub(super) tallies: Vec<Tally>,
-    /// The lines of the pushes that the target has accepted, and their size.
+    /// Lines in pushes that the target accepted, and the size of these lines.
     pub(super) lines: u64,
     pub(super) bytes: u64,
-    /// The lines of the other pushes. It may have stored some of them.
+    /// Lines in pushes that the target rejected. The target may have stored some of these lines.
     pub(super) refused_lines: u64,
     pub(super) changed_lines: u64,
-    /// Whether the source has warned that it may lack lines.
+    /// Whether the source has warned that a response may lack lines.
     pub(super) has_gaps: bool,
 }
 

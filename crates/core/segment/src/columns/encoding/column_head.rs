@@ -60,15 +60,15 @@ pub(crate) enum ColumnHead<'a> {
         encoding: u8,
         parts: Vec<Payload<'a>>,
     },
-    /// The `len` distinct values are a column of identifiers or texts.
+    /// A large dictionary. The `len` distinct values are stored as a column of identifiers or texts.
     Coded {
         len: usize,
         entries: Box<Self>,
         codes: Integers<'a>,
     },
-    /// Texts that lie in the page's pool, and the alphabet of that.
+    /// Texts that lie in the page's pool, and the pool's alphabet.
     Pooled(Alphabet<'a>),
-    /// JSON objects. The `parts` are the table of their keys, and the stored parts of the keys' columns.
+    /// JSON objects. The `parts` are the table of the objects' keys, and the stored parts of the keys' columns.
     Objects {
         alphabet: Alphabet<'a>,
         parts: Box<[Payload<'a>; 2]>,
@@ -114,7 +114,7 @@ impl<'a> ColumnHead<'a> {
         Some(Self::Numbers { prefix, suffix, fraction, width, bounds, numbers: Integers::take(head)? })
     }
 
-    /// Reads the head of identifiers or texts, after its `tag`.
+    /// Reads the head of a column of identifiers or texts. The column's `tag` has already been read.
     fn take_bytes(tag: u8, head: &mut HeadReader<'a>) -> Option<Self> {
         match tag {
             IDENTIFIERS => {
@@ -160,7 +160,7 @@ impl<'a> ColumnHead<'a> {
         }
     }
 
-    /// Returns the column of the entries of a large dictionary, or else this one.
+    /// For a large dictionary, returns the column of the dictionary's entries. Otherwise returns this column.
     #[inline]
     pub(crate) fn values(&self) -> &Self {
         if let Self::Coded { entries, .. } = self { entries } else { self }
@@ -175,7 +175,7 @@ impl<'a> ColumnHead<'a> {
         }
     }
 
-    /// Returns whether such a column may have an empty text.
+    /// Returns whether the column has an alphabet, and may have an empty text.
     #[inline]
     pub(crate) fn may_have_empty_texts(&self) -> bool {
         self.alphabet().is_some_and(Alphabet::has_empty)
@@ -225,7 +225,8 @@ impl<'a> ColumnHead<'a> {
         matches!(self, Self::Instants { format, .. } if !format.is_absolute())
     }
 
-    /// Returns bounds on the values, if they are plain decimals that floats represent exactly as a parser rounds them.
+    /// Returns bounds on the values, if the values are plain decimals, such as `12.5`, whose digits fit into a float's mantissa.
+    /// The bounds are then rounded exactly as a parser rounds the values.
     pub(crate) fn number_range(&self) -> Option<RangeInclusive<f64>> {
         let Self::Numbers { fraction, width: 0, bounds: (least, greatest), .. } = *self else { return None };
         let scale = 10u64.pow(fraction.into()) as f64;
@@ -233,7 +234,7 @@ impl<'a> ColumnHead<'a> {
             .then(|| least as f64 / scale..=greatest as f64 / scale)
     }
 
-    /// Returns the length between prefix and suffix, if it is the same for all values.
+    /// Returns the length between prefix and suffix, if all values have the same length, as UUIDs do.
     pub(crate) fn fixed_len(&self) -> Option<usize> {
         match self.values() {
             Self::Constant(_) => Some(0),
@@ -245,7 +246,7 @@ impl<'a> ColumnHead<'a> {
         }
     }
 
-    /// Returns the bytes that the column's type allows between prefix and suffix, or all if a value may be empty.
+    /// Returns the bytes that the column's type allows between prefix and suffix, or all bytes if a value may be empty.
     #[inline]
     pub(crate) fn bytes(&self) -> ByteSet {
         if self.may_have_empty_texts() { ByteSet::ALL } else { self.printed_bytes() }
@@ -263,7 +264,8 @@ impl<'a> ColumnHead<'a> {
         }
     }
 
-    /// Returns false if the column's type rules out that a value has `part` between its prefix and suffix.
+    /// Returns false if the column's type rules out that a value has `part` between prefix and suffix. For example, a column
+    /// of IPv4 addresses never has `1234`.
     #[inline]
     pub(crate) fn may_print(&self, part: &[u8]) -> bool {
         let bytes = self.printed_bytes();
@@ -285,7 +287,11 @@ impl<'a> ColumnHead<'a> {
         }
     }
 
-    /// Returns a substitute for a value that is not read. It touches a literal only if the column can.
+    /// Returns a substitute for a value that is not read. A search text may match within the substitute, or across an end of
+    /// the substitute, only if the column's head allows the same for a real value.
+    ///
+    /// For example, a search for `0` does not read a dictionary of `GET` and `POST`. The substitute `0` would make every
+    /// line match, so the substitute is `GET`.
     pub(crate) fn placeholder<'h>(&self, head: &'h [u8]) -> &'h [u8] {
         match self {
             Self::Constant(_) => b"",
@@ -312,7 +318,7 @@ impl<'a> ColumnHead<'a> {
     }
 
     /// Decodes the `count` values of a column that is neither pooled nor of objects. Given ascending `positions`, the
-    /// values at all others may be wrong.
+    /// values at all other positions may be wrong.
     pub(crate) fn load(
         &self,
         payloads: &mut Payloads,
@@ -345,7 +351,7 @@ impl<'a> ColumnHead<'a> {
             Self::Instants { format, differences, .. } => {
                 LoadedColumn::Instants { format: *format, differences: differences.load(payloads, count, positions)? }
             }
-            // As a dictionary, addresses are tested, searched and printed once each.
+            // Repeated addresses become a dictionary, so that each distinct address is tested, searched and printed once.
             Self::Addresses(Integers::Repeated { len, parts }) if positions.is_none() => {
                 let codes = parts[1].load_codes(payloads, count, *len)?;
                 LoadedColumn::coded_addresses(&parts[0].load(payloads, *len, None)?, codes).ok_or(MALFORMED)?
@@ -368,7 +374,7 @@ impl<'a> ColumnHead<'a> {
         })
     }
 
-    /// Decodes the lengths of `count` texts without their bytes. Returns `None` for any other column.
+    /// Decodes the lengths of `count` texts, without the texts' bytes. Returns `None` for any other column.
     pub(crate) fn load_lengths(&self, payloads: &mut Payloads, count: usize) -> Result<Option<Vec<u64>>, Fault> {
         match (self, self.values()) {
             (Self::Texts { lengths, .. }, _) => lengths.load(payloads, count, None).map(Some),
@@ -382,7 +388,7 @@ impl<'a> ColumnHead<'a> {
     }
 }
 
-/// Decodes `count` texts. `parts` are their bytes, and the identifiers and numbers that `encoding` extracts from them.
+/// Decodes `count` texts. `parts` are the texts' bytes, and the identifiers and numbers that `encoding` has extracted.
 fn load_texts(
     payloads: &mut Payloads,
     lengths: &Integers<'_>,
@@ -406,7 +412,7 @@ fn load_texts(
         }
         _ => return Err(MALFORMED),
     };
-    // Searches slice the texts at their ends without further checks.
+    // Searches slice `texts` at `ends` without further checks.
     if texts.len() != end as usize {
         return Err(MALFORMED);
     }

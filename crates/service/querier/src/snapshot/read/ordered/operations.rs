@@ -1,6 +1,8 @@
-//! The operations of a log query on pages without duplicates: it finds the matching rows, and then their lines.
+//! The operations of a log query on pages without duplicates. The query first finds the matching rows, and then reads lines.
 //!
-//! The timestamps of matching rows move the horizon, and lines are restored only for the rows that end up within it.
+//! The *horizon* is the cutoff time of a top-N query. For example, once a query for the newest 100 lines knows 100 matches
+//! from 12:00 on, no row before 12:00 can enter the result. The timestamps of matching rows move the horizon, and lines are
+//! restored only for the rows that end up within the horizon.
 
 use skald_model::{LineCondition, Rows, TimeRange};
 use skald_segment::{Lines, Matches, MatchingRows, Precision, Reply};
@@ -19,16 +21,17 @@ use crate::{
 
 /// All that is known of the rows of a page.
 pub(super) struct Candidates {
-    /// The times of those that may be in the result.
+    /// The time range of the rows that may be in the result.
     pub(super) span: TimeRange,
-    /// Those that may pass the query's filters, once they are tested. They may include rows outside the range.
+    /// The rows that may pass the query's filters, or `None` before the test. Some of these rows may lie outside the range.
     pub(super) tested: Option<Tested>,
-    /// Whether the horizon has seen their timestamps.
+    /// Whether the timestamps of the passing rows have already moved the horizon.
     pub(super) is_observed: bool,
 }
 
 impl OrderedRead {
-    /// Returns whether [`OrderedRead::test`] tells anything about `page` that its lines would not tell as cheaply.
+    /// Returns whether [`OrderedRead::test`] can skip rows of `page` before lines are decoded: by filtering on columns, or, if
+    /// every row matches, by moving the horizon.
     pub(super) fn can_test(&self, page: &Page<Candidates>) -> bool {
         let filters = self.request.filter.is_some() || *page.source.condition != LineCondition::Always;
         if self.passes_all() { self.is_exact(page) } else { filters && page.plan().has_columns() }
@@ -39,7 +42,7 @@ impl OrderedRead {
         (self.passes_all() || self.request.filter.is_some()) && self.may_bound_early(page.source.asks_rows)
     }
 
-    /// Finds the rows of `page` that may match, without their lines.
+    /// Finds the rows of `page` that may match, without restoring any line.
     pub(super) fn test(&self, page: &mut Page<Candidates>, precision: Precision) -> Result<Reply<Tested>, Failure> {
         let passes_all = self.passes_all();
         let condition = if passes_all { &LineCondition::Always } else { &*page.source.condition };
@@ -53,7 +56,7 @@ impl OrderedRead {
         }))
     }
 
-    /// Returns the rows of a whole page that may match and are within the horizon.
+    /// Returns the rows that may match and are within the horizon. All bytes of `page` must have been fetched.
     fn candidates(&self, page: &mut Page<Candidates>) -> Result<Tested, Failure> {
         let mut tested = match &page.state.tested {
             Some(known) => {
