@@ -1,6 +1,6 @@
 //! Tests of the lines of format 2: every kind gets columns, and searches and late materialisation agree with the plain lines.
 
-use std::{assert_matches, net::Ipv4Addr, ops::RangeInclusive, sync::Arc};
+use std::{net::Ipv4Addr, ops::RangeInclusive, sync::Arc};
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -223,7 +223,7 @@ fn a_page_names_the_bytes_that_it_lacks_and_never_answers_without_them() {
         let fetched: Vec<Bytes> = missing.ranges.iter().map(|range| cut(&object, range)).collect();
         reader.supply(missing, &mut fetched.into_iter());
     }
-    assert_matches!(reader.ask(&mut operation), Ok(Reply::Answer(Grouped::Groups(_))));
+    assert!(matches!(reader.ask(&mut operation), Ok(Reply::Answer(Grouped::Groups(_)))));
 
     // Another operation gets only what it lacks besides.
     let mut further_bytes = 0;

@@ -1,4 +1,4 @@
-use std::{assert_matches, path::Path, sync::atomic::AtomicI64};
+use std::{path::Path, sync::atomic::AtomicI64};
 
 use super::*;
 
@@ -42,10 +42,10 @@ async fn values_survive_a_restart() {
     cache.put("key 0", value(99)).await;
     cache.put("large", vec![0; 100_001].into()).await;
     cache.wait_for_writes();
-    assert_matches!(
+    assert!(matches!(
         DiskCache::open(DiskConfig::new(directory.path().to_owned(), 1 << 20, Clock::system())),
         Err(DiskError::Locked(_))
-    );
+    ));
     for _ in 0..2 {
         let keys: Vec<String> = ["key 0", "key 9", "key 10", "large"].map(str::to_owned).to_vec();
         let found: Vec<_> = cache.get_many(&keys).await.into_iter().map(|found| found.map(|f| f.value)).collect();

@@ -1,6 +1,6 @@
 //! Tests of single failures: a full disk, a failing fdatasync, damage, a second process.
 
-use std::{assert_matches, sync::atomic::Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 
 use skald_disk::{Loss, RealDisk, SimDisk};
 use skald_model::Timestamp;
@@ -189,7 +189,7 @@ fn one_process_at_a_time_and_the_writer_id_stays() {
     let open =
         |id: &str| WalDir::inspect(Arc::new(RealDisk), &temp.path().join("wal"), Writer::new(id).unwrap(), 1)?.open();
     let first = open("first").unwrap();
-    assert_matches!(open("second"), Err(WalError::Locked(_)));
+    assert!(matches!(open("second"), Err(WalError::Locked(_))));
     let rig = Rig::start(&first, SyncMode::Always);
     assert_eq!(rig.append_group(&[1, 2, 3]), [true; 3]);
     let rotated = rig.rotate().unwrap();
