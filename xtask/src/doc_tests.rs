@@ -1,15 +1,28 @@
-//! Detects whether any doctests exist. Running doctests takes one rustdoc per crate and half a minute, which is wasted
-//! if no code block is Rust.
+//! Finds the packages that have doctests. Running doctests takes one rustdoc per package, and half a minute for all
+//! packages, of which few have a code block in Rust.
 
 use std::{fs, path::Path};
 
 use anyhow::{Context, Result};
 
+use crate::{cargo::workspace, members};
+
 /// Code block attributes with which rustdoc still compiles a block.
 const RUST: [&str; 5] = ["rust", "no_run", "should_panic", "compile_fail", "edition2024"];
 
+/// Returns the names of the packages below `crates/` that have a doctest.
+pub(crate) fn packages() -> Result<Vec<String>> {
+    let mut names = Vec::new();
+    for package in members::tree(&["--depth=0"])? {
+        if package.folder.starts_with(workspace().join("crates")) && exist_below(&package.folder)? {
+            names.push(package.name);
+        }
+    }
+    Ok(names)
+}
+
 /// Returns whether any source file below `folder` has a doctest.
-pub(crate) fn exist_below(folder: &Path) -> Result<bool> {
+fn exist_below(folder: &Path) -> Result<bool> {
     for entry in fs::read_dir(folder).with_context(|| folder.display().to_string())? {
         let path = entry.with_context(|| folder.display().to_string())?.path();
         let found = match path.is_dir() {
@@ -47,7 +60,15 @@ fn has_one(source: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::has_one;
+    use super::{has_one, packages};
+
+    #[test]
+    fn the_examples_of_the_main_crates_are_found() {
+        let found = packages().unwrap();
+        for name in ["skald-logql", "skald-segment", "skald-wal"] {
+            assert!(found.iter().any(|package| package == name), "{name} is not among {found:?}");
+        }
+    }
 
     #[test]
     fn blocks_of_other_languages_are_no_tests() {

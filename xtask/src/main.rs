@@ -1,7 +1,8 @@
 //! Developer commands: `cargo xtask run`, `test` and `dev-cluster`, and their helpers.
 //!
 //! - `run`: builds the programs quickly, and starts a server.
-//! - `test`: runs all checks and tests in two stages, as CI does.
+//! - `test`: runs all checks and tests in two stages, or only the first stage.
+//! - `simulate`: runs the simulations with a few fresh seeds. CI runs `test`, and then this.
 //! - `changed`: runs only the tests that a change concerns.
 //! - `release_check`: the rollout from the last release and the long simulations, before a version gets its number.
 //! - `dev_cluster`: builds the binaries and runs a local cluster.
@@ -34,6 +35,7 @@ mod release_check;
 mod run;
 mod senders;
 mod servers;
+mod simulate;
 mod system;
 mod test;
 #[cfg(test)]
@@ -69,11 +71,24 @@ enum Command {
         #[arg(long)]
         release: bool,
     },
-    /// Run the tests that need only Rust and a C compiler. Then install tools, and run all other tests and the lints.
+    /// Check the formatting, and run the tests that need only Rust and a C compiler. Then install tools, and run all other tests and the lints.
     Test {
         /// More cases in every random test; takes an hour or more.
         #[arg(long)]
         long: bool,
+    },
+    /// Check the formatting, and run only the tests that need just Rust and a C compiler. Installs nothing.
+    #[command(name = "test-stage-1")]
+    TestStage1 {
+        /// More cases in every random test.
+        #[arg(long)]
+        long: bool,
+    },
+    /// Run the simulations with a few fresh seeds, and print the seeds. Reuses the build of `test`.
+    Simulate {
+        /// A seed of an earlier run, to use instead of fresh ones. May be repeated.
+        #[arg(long)]
+        seed: Vec<u32>,
     },
     /// Test the changed crates and those that use them, without clusters, browser, chart and Kafka.
     TestChanged {
@@ -124,6 +139,8 @@ fn main() -> ExitCode {
         Command::Run { release, flags } => run::run(release, &flags),
         Command::BuildClient { server, release } => run::build_client(release, server),
         Command::Test { long } => test::run(root, long),
+        Command::TestStage1 { long } => test::run_first_stage(root, long),
+        Command::Simulate { seed } => simulate::run(seed),
         Command::TestChanged { since } => changed::run(root, &since),
         Command::TestServers => servers::run(root),
         Command::TestGuides(options) => guides::run(root, &options),

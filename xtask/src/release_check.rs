@@ -1,11 +1,10 @@
 //! `cargo xtask release-check`: the checks that take too long for every change, and that every version must pass.
 //!
-//! CI runs one version and the same seeds each time. This rolls a cluster from the last release to this tree's separately
-//! linked roles and back, and runs the simulations with seeds that no run has had.
+//! CI runs one version, and only a few fresh seeds. This rolls a cluster from the last release to this tree's separately
+//! linked roles and back, and runs the simulations with thousands of fresh seeds.
 
 use std::{
     fs,
-    hash::{BuildHasher, RandomState},
     path::{Path, PathBuf},
     process::Command,
 };
@@ -15,6 +14,7 @@ use anyhow::{Context, Result, ensure};
 use crate::{
     cargo::{TESTED, binaries, cargo},
     phases::Phases,
+    simulate::{FIRST_SEED, SIMULATIONS, fresh_seed},
     system::succeed,
     test::LONG,
     tools::target,
@@ -25,16 +25,6 @@ const LAST_RELEASE: &str = "c656fa6b";
 
 /// With these words, a section of the changelog rules out the way back.
 const NO_WAY_BACK: &str = "Going back is not possible";
-
-/// The first seed of simulations; see `tests/effort`.
-const FIRST_SEED: &str = "SKALD_TEST_SEED";
-
-/// The tests of `tests/sim` that take seeds. The others show that these can fail, and have fixed seeds.
-const SIMULATIONS: [(&str, &str); 3] = [
-    ("sim", "the_protocol_keeps_its_invariants"),
-    ("replicas", "every_answer_has_each_acknowledged_line_once"),
-    ("disasters", "seeded::"),
-];
 
 #[derive(clap::Args)]
 pub(crate) struct Options {
@@ -63,7 +53,7 @@ impl Options {
 
 /// Runs all phases, and fails unless they pass.
 pub(crate) fn run(root: &Path, options: &Options) -> Result<()> {
-    let seed = options.seed.unwrap_or_else(|| RandomState::new().hash_one(()) as u32);
+    let seed = options.seed.unwrap_or_else(fresh_seed);
     println!("seed {seed}");
     let last_release = match &options.programs {
         Some(folder) => folder.canonicalize().with_context(|| folder.display().to_string())?,
@@ -149,7 +139,6 @@ fn output(command: &mut Command) -> Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cargo::workspace;
 
     #[test]
     fn only_newer_versions_rule_out_the_way_back() {
@@ -161,18 +150,6 @@ mod tests {
             ("skald, version 0.0.1", None),
         ] {
             assert_eq!(allows_going_back(changelog, banner).ok(), allowed, "{banner}");
-        }
-    }
-
-    /// A filter that selects no test would pass.
-    #[test]
-    fn every_simulation_exists() {
-        for (test, filter) in SIMULATIONS {
-            let folder = workspace().join("tests/sim/tests");
-            let read = |path: String| fs::read_to_string(folder.join(path));
-            let source = read(format!("{test}.rs")).or_else(|_| read(format!("{test}/main.rs"))).unwrap();
-            let item = filter.strip_suffix("::").map_or(format!("fn {filter}("), |module| format!("mod {module};"));
-            assert!(source.contains(&item), "{test} lacks {item}");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! `cargo xtask test`: every check and test, in two stages.
 //!
-//! The `first_stage` needs only Rust and a C compiler, and gives an early verdict. The `second_stage` installs tools, and runs
-//! the `suites` that need them. The `lints` come last.
+//! Formatting is checked first, because that takes seconds. The `first_stage` needs only Rust and a C compiler, and gives an
+//! early verdict. The `second_stage` installs tools, and runs the `suites` that need them. The `lints` come last.
 
 mod first_stage;
 mod lints;
@@ -28,9 +28,7 @@ pub(crate) fn run(root: &Path, long: bool) -> Result<()> {
     let effort = long.then_some((LONG, LONG_FACTOR));
 
     let mut phases = Phases::default();
-    let is_built = phases.run("stage 1: build", first_stage::build);
-    let passed = is_built && phases.run("stage 1: tests", || first_stage::test(root, effort));
-    println!("\n=== STAGE 1 {}", if passed { "PASSED" } else { "FAILED" });
+    let is_built = add_first_stage(&mut phases, root, effort);
     if is_built {
         // The user may have installed some meanwhile.
         missing = system::missing_for_tests();
@@ -52,6 +50,23 @@ pub(crate) fn run(root: &Path, long: bool) -> Result<()> {
     Ok(())
 }
 
+/// Runs the phases of the first stage, and fails unless they all pass.
+pub(crate) fn run_first_stage(root: &Path, long: bool) -> Result<()> {
+    let mut phases = Phases::default();
+    add_first_stage(&mut phases, root, long.then_some((LONG, LONG_FACTOR)));
+    ensure!(phases.finish(), "stage 1 has failed");
+    Ok(())
+}
+
+/// Runs the first stage as part of `phases`, and prints the stage's verdict. Returns whether the tests were built.
+fn add_first_stage(phases: &mut Phases, root: &Path, effort: Option<(&str, &str)>) -> bool {
+    let is_formatted = phases.run("formatting", lints::check_formatting);
+    let is_built = phases.run("stage 1: build", first_stage::build);
+    let passed = is_built && phases.run("stage 1: tests", || first_stage::test(root, effort));
+    println!("\n=== STAGE 1 {}", if is_formatted && passed { "PASSED" } else { "FAILED" });
+    is_built
+}
+
 /// Prints the run's time, disk and installation requirements before anything is changed.
 fn announce(missing: &[&str], target: &Path, long: bool) {
     let time = if long { "some hours" } else { "10 to 30 minutes for each stage, after `cargo xtask run`" };
@@ -63,7 +78,7 @@ fn announce(missing: &[&str], target: &Path, long: bool) {
     println!("Every check and test of Skald.");
     println!("  time      {time}, on two cores");
     println!("  disk      up to 10 GB below {}", target.display());
-    println!("  stage 1   the tests that need only Rust and a C compiler. It installs nothing");
+    println!("  stage 1   formatting, and the tests that need only Rust and a C compiler. It installs nothing");
     println!("  stage 2   clusters, Kafka, the browser, the chart and the lints. It installs");
     println!("            below that folder: helm, kubernetes-validate, gcp-storage-emulator, ruff, mypy (PyPI); tsc,");
     println!("            biome, lezer-logql, azurite (npm); OpenTelemetry's SDKs and Elasticsearch's clients (both);");

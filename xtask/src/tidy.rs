@@ -7,8 +7,10 @@
 //! - `pages`: commands and links in the documents.
 //! - `features`: selections of packages share their dependencies.
 //! - `protobuf`: the committed code is that which `proto/` generates.
+//! - `compatibility`: `proto/` stays compatible with the last release.
 //! - `machine_paths`: no file contains a path of a developer's machine.
 
+mod compatibility;
 mod cycles;
 mod dependencies;
 mod edges;

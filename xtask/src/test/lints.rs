@@ -16,17 +16,20 @@ use crate::{
 /// Arguments of clippy itself.
 const DENY_WARNINGS: [&str; 2] = ["-D", "warnings"];
 
-/// Runs each check unless it needs one of the `missing` Debian packages.
+/// Runs each check but that of the formatting, unless the check needs one of the `missing` Debian packages.
 pub(super) fn run(phases: &mut Phases, root: &Path, missing: &[&str]) {
     let mut check = |name, needs, work: &dyn Fn() -> Result<()>| match lacking(&[needs], missing) {
         Some(reason) => phases.skip(name, reason),
         None => _ = phases.run(name, work),
     };
-    check("formatting", &[], &|| succeed(&mut cargo(&["fmt", "--all", "--check"])));
     check("lint", LIBRDKAFKA, &lint);
     check("default build", &[], &check_default_build);
-    check("documentation", LIBRDKAFKA, &|| check_documentation(root));
+    check("documentation", LIBRDKAFKA, &check_documentation);
     check("Python", &[], &|| check_python(root));
+}
+
+pub(super) fn check_formatting() -> Result<()> {
+    succeed(&mut cargo(&["fmt", "--all", "--check"]))
 }
 
 /// Lints all Rust, including benchmarks, examples and fuzz targets.
@@ -43,15 +46,13 @@ fn check_default_build() -> Result<()> {
 }
 
 /// The documentation builds without warnings, and its tests pass.
-fn check_documentation(root: &Path) -> Result<()> {
+fn check_documentation() -> Result<()> {
     let mut doc = cargo(&["doc", "--no-deps", "--quiet", "--lib"]);
     doc.env("RUSTDOCFLAGS", "-D warnings -A rustdoc::private_intra_doc_links");
     reuse_lint(&mut doc)?;
     succeed(doc.args(TESTED))?;
-    if doc_tests::exist_below(&root.join("crates"))? {
-        succeed(cargo(&["test", "--doc"]).args(TESTED))?;
-    }
-    Ok(())
+    let selection = doc_tests::packages()?.into_iter().map(|package| format!("--package={package}"));
+    succeed(cargo(&["test", "--doc"]).args(selection))
 }
 
 /// Gives `command` the environment that `cargo clippy` has in [`lint`], so that it finds the crates already checked.
