@@ -93,7 +93,7 @@ fn repeat(repetition: &Repetition, program: &mut Vec<Instruction>) -> Option<()>
         return Some(());
     }
     // A bounded repetition of anything else is unrolled.
-    let max = max?;
+    let max = (*max)?;
     if !*greedy || sub.properties().minimum_len() == Some(0) {
         return None;
     }

@@ -73,10 +73,8 @@ fn tag<'a>(message: &Message<'a>) -> Option<Message<'a>> {
     };
     // After a host, a process id shows the tag even behind an unknown word, such as ESXi's `In(166)`.
     tag_at(message, input).or_else(|| {
+        message.hostname?;
         let (_, rest) = tokens::word(input)?;
-        if message.hostname.is_none() {
-            return None;
-        }
         tokens::name_before_process_id(rest)?;
         tag_at(message, rest)
     })

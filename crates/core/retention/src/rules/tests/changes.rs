@@ -12,14 +12,14 @@ fn hour(number: i64) -> Moment {
 }
 
 fn any_row(random: &mut Random) -> (Vec<(&'static str, &'static str)>, Vec<(&'static str, &'static str)>) {
-    let labels = [random.pairs(&["", "", "a", "b", DEMOTED_VALUE]), vec![("job", "j")]].concat();
-    (labels, random.pairs(&["", "a", "a", "b", "c"]))
+    let labels = [random_pairs(random, &["", "", "a", "b", DEMOTED_VALUE]), vec![("job", "j")]].concat();
+    (labels, random_pairs(random, &["", "a", "a", "b", "c"]))
 }
 
 /// Returns `limits` with one setting changed, as operators edit them.
 fn edited(random: &mut Random, limits: &Limits) -> Limits {
-    let (other, mut edited) = (random.limits(), limits.clone());
-    match random.pick(&[0, 1, 2, 3, 4, 5, 6]) {
+    let (other, mut edited) = (random_limits(random), limits.clone());
+    match random.one_of(&[0, 1, 2, 3, 4, 5, 6]) {
         0 => edited.retention_period = other.retention_period,
         1 => edited.retention_stream.push(other.retention_stream[0].clone()),
         2 => drop(edited.retention_stream.pop()),
@@ -33,16 +33,16 @@ fn edited(random: &mut Random, limits: &Limits) -> Limits {
 
 #[test]
 fn a_row_stays_as_long_as_any_settings_of_the_last_day_keep_it() {
-    let mut random = Random(11);
+    let mut random = Random::xxh3(11);
     let (mut waiting, mut harmless) = (0, 0);
     for _ in 0..150 {
-        let mut limits = random.limits();
+        let mut limits = random_limits(&mut random);
         let mut history = History::default();
         history.observe(&RuleSet::of(&limits), hour(-24));
         // The replaced limits, and the hour of their end.
         let (mut past, mut now) = (Vec::new(), 0);
         for _ in 0..8 {
-            now += random.pick(&[0, 1, 12, 23, 24]);
+            now += random.one_of(&[0, 1, 12, 23, 24]);
             history.observe(&RuleSet::of(&limits), hour(now));
             let next = edited(&mut random, &limits);
             past.push((std::mem::replace(&mut limits, next), now));
@@ -50,7 +50,7 @@ fn a_row_stays_as_long_as_any_settings_of_the_last_day_keep_it() {
             let unobserved = history.for_removal(&configured, Keep::Forever).unwrap();
             history.observe(&configured, hour(now));
             harmless += usize::from(history.replaced().count() == 0);
-            let age_max = random.pick(&[Keep::Forever, Keep::Forever, days(2)]);
+            let age_max = random.one_of(&[Keep::Forever, Keep::Forever, days(2)]);
             let retention = history.for_removal(&configured, age_max).unwrap();
             for _ in 0..8 {
                 let (labels, metadata) = any_row(&mut random);
@@ -209,11 +209,11 @@ fn common_rules_lengthen_the_lines_that_no_rule_of_the_tenant_matches() {
         let matching = rules.iter().filter(matches);
         matching.map(|rule| (std::cmp::Reverse(rule.priority), Keep::from_period(rule.period.0))).min().map(|it| it.1)
     };
-    let mut random = Random(3);
+    let mut random = Random::xxh3(3);
     let mut lengthened = 0;
     for _ in 0..400 {
-        let [common, defaults, mut own] = [(); 3].map(|()| random.limits());
-        match random.pick(&[0, 1, 2, 3, 4]) {
+        let [common, defaults, mut own] = [(); 3].map(|()| random_limits(&mut random));
+        match random.one_of(&[0, 1, 2, 3, 4]) {
             0 => own.retention_stream.clear(),
             1 => own.retention_stream[0].selector.clone_from(&common.retention_stream[0].selector),
             2 => own.retention_stream[0].priority = i64::MIN,
@@ -224,7 +224,7 @@ fn common_rules_lengthen_the_lines_that_no_rule_of_the_tenant_matches() {
         let merged = Limits { retention_stream: rules.merged(own.retention_period), ..own.clone() };
         let (retention, period) = (Retention::new(&merged).unwrap(), Keep::from_period(own.retention_period.0));
         for _ in 0..8 {
-            let labels = Labels::from_pairs([random.pairs(&["", "a", "b"]), vec![("job", "j")]].concat());
+            let labels = Labels::from_pairs([random_pairs(&mut random, &["", "a", "b"]), vec![("job", "j")]].concat());
             let inherited = decide(&layers[1], &labels).or(decide(&layers[0], &labels));
             let unmatched = inherited.filter(|_| !layers[2].is_empty()).map_or(period, |keep| keep.max(period));
             let expect = decide(&layers[2], &labels).unwrap_or(unmatched);
