@@ -24,7 +24,7 @@ pub fn exact(text: &str) -> Option<Timestamp> {
     // From 2001 on, nanoseconds have 19 digits.
     let digits = whole.bytes().chain(fraction.bytes()).chain(std::iter::repeat(b'0')).take(19);
     let nanos = digits.fold(0, |nanos: u64, digit| nanos * 10 + u64::from(digit - b'0'));
-    i64::try_from(nanos).ok().filter(|_| matches!(whole.len(), 10 | 13 | 16 | 19)).map(Timestamp)
+    if matches!(whole.len(), 10 | 13 | 16 | 19) { i64::try_from(nanos).ok().map(Timestamp) } else { None }
 }
 
 /// Parses `1.7E9`, which is how Java writes large floats.
@@ -37,7 +37,7 @@ fn scientific(text: &str) -> Option<Timestamp> {
 }
 
 fn written(text: &str, zone: Option<&TimeZone>, now: Timestamp) -> Option<Timestamp> {
-    let text = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
+    let text = text.strip_circumfix('[', ']').unwrap_or(text);
     let (time, rest) = formats::with_zone(text.trim().as_bytes())?;
     // JavaScript adds the long name of the zone in parentheses.
     let is_whole = rest.is_empty() || time.has_zone() && rest.starts_with(b" (");

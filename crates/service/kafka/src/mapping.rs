@@ -24,8 +24,8 @@ const SNAPPY_RATIO_MAX: usize = 32;
 
 /// How far before and after the record's timestamp a guessed time may be. A wrong guess could get the line rejected, and
 /// the tenant's limits cannot decide, because a record must always yield the same row.
-const GUESS_BEFORE_MAX: Duration = Duration::from_secs(24 * 3600);
-const GUESS_AFTER_MAX: Duration = Duration::from_secs(60);
+const GUESS_BEFORE_MAX: Duration = Duration::from_hours(24);
+const GUESS_AFTER_MAX: Duration = Duration::from_mins(1);
 
 /// The parts of a Kafka record that its [`Mapping`] uses.
 pub(crate) struct Record {
@@ -179,7 +179,7 @@ impl Mapping {
     /// Copies the parts of `message` that are needed, so that librdkafka can free its fetch buffer.
     pub(crate) fn record(&self, message: &impl Message) -> Record {
         let text = |bytes: Option<&[u8]>| String::from_utf8_lossy(bytes.unwrap_or_default()).into_owned();
-        let key = text(message.key().filter(|_| self.uses_key));
+        let key = if self.uses_key { text(message.key()) } else { String::new() };
         let mut headers = vec![String::new(); self.headers.len()];
         if !headers.is_empty()
             && let Some(all) = message.headers()

@@ -275,9 +275,9 @@ fn choice(kind: &str, body: &Value) -> State {
     if kind == "interval" && chosen.iter().any(|value| value.starts_with("$__auto")) {
         return State::Values(vec!["$__interval".to_owned()]);
     }
-    match lookup(body).filter(|_| chosen.is_empty()) {
-        Some(lookup) => State::Pending { lookup, filter: texts(&body["regex"]).concat(), is_all },
-        None => State::Values(chosen),
+    match lookup(body) {
+        Some(lookup) if chosen.is_empty() => State::Pending { lookup, filter: texts(&body["regex"]).concat(), is_all },
+        _ => State::Values(chosen),
     }
 }
 
@@ -307,7 +307,7 @@ fn lookup(body: &Value) -> Option<Lookup> {
         return Some(Lookup { label: label.to_owned(), selector: texts(&query["stream"]).concat() });
     }
     let arguments =
-        places.into_iter().find_map(|place| place.as_str()?.trim().strip_prefix("label_values(")?.strip_suffix(')'))?;
+        places.into_iter().find_map(|place| place.as_str()?.trim().strip_circumfix("label_values(", ')'))?;
     let (selector, label) = arguments.rsplit_once(',').unwrap_or(("", arguments));
     let selector = if selector.trim_start().starts_with('{') { selector.trim() } else { "" };
     Some(Lookup { label: label.trim().to_owned(), selector: selector.to_owned() })

@@ -257,7 +257,8 @@ impl<'a> Origin<'a> {
         self.line_tests.remove(label.as_str());
         // If a template fails, its label keeps the value that it had. So that may only be a stored one.
         if let LabelFormatSource::Template(template) = source
-            && let Some(text) = contained_text(template).filter(|_| is_new)
+            && let Some(text) = contained_text(template)
+            && is_new
         {
             self.line_tests.insert(label, text);
         }
@@ -326,15 +327,15 @@ fn as_copied(value: &LineCondition) -> LineCondition {
 
 /// Returns the label of a template of the form `{{.label}}`.
 fn only_label(template: &str) -> Option<&str> {
-    let label = template.strip_prefix("{{")?.strip_suffix("}}")?.trim_matches(' ').strip_prefix('.')?;
+    let label = template.strip_circumfix("{{", "}}")?.trim_matches(' ').strip_prefix('.')?;
     (!label.is_empty() && label_names::is_sanitized(label.as_bytes())).then_some(label)
 }
 
 /// Returns the text of a template of the form `{{ contains "text" __line__ }}`, if that has no escapes.
 fn contained_text(template: &str) -> Option<&str> {
-    let call = template.strip_prefix("{{")?.strip_suffix("}}")?.trim_matches(' ');
-    let quoted = call.strip_prefix("contains ")?.strip_suffix(" __line__")?.trim_matches(' ');
-    quoted.strip_prefix('"')?.strip_suffix('"').filter(|text| !text.contains(['"', '\\']))
+    let call = template.strip_circumfix("{{", "}}")?.trim_matches(' ');
+    let quoted = call.strip_circumfix("contains ", " __line__")?.trim_matches(' ');
+    quoted.strip_circumfix('"', '"').filter(|text| !text.contains(['"', '\\']))
 }
 
 /// Reduces the literals of a condition to their runs of kept characters. `is_kept` also learns whether case is ignored.
@@ -370,7 +371,9 @@ fn filter_node(filter: &LabelFilter, origin: &Origin<'_>) -> ConditionNode {
 
 fn matcher_part(matcher: &Matcher, origin: &Origin<'_>) -> ConditionNode {
     let name = matcher.name();
-    if let Some(text) = origin.line_tests.get(name).filter(|_| matcher.op() == MatchOp::Eq && matcher.value() == "true")
+    if let Some(text) = origin.line_tests.get(name)
+        && matcher.op() == MatchOp::Eq
+        && matcher.value() == "true"
     {
         let found = ConditionNode::Line(as_copied(&LineCondition::literal(text.as_bytes())));
         return ConditionNode::any([ConditionNode::Label(name.to_owned(), LineCondition::Always), found]);

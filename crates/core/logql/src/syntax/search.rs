@@ -209,7 +209,9 @@ impl<'a> Lexer<'a> {
             self.rest = after;
             return Token::Minus;
         }
-        if let Some(after) = self.rest.strip_prefix(')').filter(|_| !self.groups.is_empty()) {
+        if let Some(after) = self.rest.strip_prefix(')')
+            && !self.groups.is_empty()
+        {
             self.rest = after;
             self.groups.pop();
             return Token::Close;
@@ -257,7 +259,7 @@ impl<'a> Lexer<'a> {
     /// without spaces often have it in prose.
     fn word_in_parentheses(&mut self, name: &str, text: &'a str) -> Option<SearchTerm> {
         let (value, rest) = text.split_at(self.word_len(text));
-        let word = value.strip_prefix('(')?.strip_suffix(')')?;
+        let word = value.strip_circumfix('(', ')')?;
         if word.is_empty() || word.starts_with(['-', '=']) || word.contains(['(', ')', '"', ':']) {
             return None;
         }

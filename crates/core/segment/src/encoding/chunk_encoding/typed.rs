@@ -100,7 +100,7 @@ pub(crate) fn integer(text: &[u8]) -> Option<i64> {
         [b'1'..=b'9', ..] => digits.len() <= 19 && digits.iter().all(u8::is_ascii_digit),
         _ => false,
     };
-    std::str::from_utf8(text).ok().filter(|_| canonical)?.parse().ok()
+    if canonical { std::str::from_utf8(text).ok()?.parse().ok() } else { None }
 }
 
 fn digit(byte: u8) -> Option<u8> {
@@ -142,9 +142,9 @@ pub(crate) fn take(encoding: u8, bytes: &[u8], rows: usize) -> Result<LineColumn
     match encoding {
         INTEGERS => {
             let mut numbers = numbers::take_tagged(&mut reader, count)?.into_iter();
-            let mut text = itoa::Buffer::new();
+            let mut text = std::fmt::NumBuffer::new();
             fill(&mut out, &present, |bytes| {
-                bytes.extend_from_slice(text.format(numbers.next()?).as_bytes());
+                bytes.extend_from_slice(numbers.next()?.format_into(&mut text).as_bytes());
                 Some(())
             })?;
         }

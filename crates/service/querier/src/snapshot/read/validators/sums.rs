@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// Older rows have had their last merge, so validators of their sections serve as well and need no index.
-pub(super) const AGE_MAX: Duration = Duration::from_secs(48 * 3600);
+pub(super) const AGE_MAX: Duration = Duration::from_hours(2 * 24);
 /// Number of the newest sections whose sums are used, and of those whose indexes one task loads for them.
 const SECTIONS_MAX: usize = 512;
 const LOADS_MAX: usize = 64;
@@ -125,9 +125,9 @@ async fn sums_of(attempt: &Attempt, mut sections: Vec<&Listed>) -> (Vec<Arc<RowS
 
     let (mut sums, mut unsummed) = (Vec::new(), Vec::new());
     for (rank, section) in sections.into_iter().enumerate() {
-        match cached(section).flatten().filter(|_| rank < SECTIONS_MAX) {
-            Some(own) => sums.push(own),
-            None => unsummed.push(section.1.times()),
+        match cached(section).flatten() {
+            Some(own) if rank < SECTIONS_MAX => sums.push(own),
+            _ => unsummed.push(section.1.times()),
         }
     }
     (sums, TimeSet::union(unsummed))
