@@ -108,7 +108,7 @@ impl Server {
         let (addresses, warnings) = Addresses::listening(&parts.config).map_err(ServerError::Address)?;
         let tls = Tls::load(&parts.config, &parts.metrics).await?;
         for warning in warnings.into_iter().chain(tls.warnings()) {
-            tracing::warn!(%warning, "configuration warning");
+            tracing::warn!("configuration warning: {warning}");
         }
         let logins =
             Logins::start(&parts.config.auth, &parts.metrics, tls.reloader(), parts.lifecycle.shutdown_token());

@@ -127,7 +127,7 @@ impl Overrides {
         });
         let (tenants, warnings) = parsed.await.map_err(|error| unreadable(error.into()))??;
         for warning in warnings {
-            tracing::warn!(%warning, "warning about the runtime overrides");
+            tracing::warn!("runtime overrides: {warning}");
         }
         tracing::info!(file = name, tenants, "overrides loaded");
         Ok(true)

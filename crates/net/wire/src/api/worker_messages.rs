@@ -167,7 +167,7 @@ fn failed(id: u64, length: usize, shortage: &Shortage) -> pb::WorkerMessage {
     let message = format!("the query scheduler cannot take a result of {}MB: {shortage}", length.div_ceil(1 << 20));
     let error = pb::task_outcome::Outcome::Error(pb::TaskError { status, message, code: code.name().to_owned() });
     let outcome = Some(pb::TaskOutcome { outcome: Some(error), ..Default::default() });
-    pb::WorkerMessage { message: Some(worker_message::Message::Done(pb::TaskDone { id, outcome })) }
+    pb::WorkerMessage { message: Some(worker_message::Message::Done(pb::TaskDone { id, outcome, cpu_ns: 0 })) }
 }
 
 #[cfg(test)]
@@ -194,7 +194,9 @@ mod tests {
             tasks.note(&pb::SchedulerMessage { message: Some(start) });
             let lines = Outcome::Log(pb::LogOutcome { entries: vec![7; bytes].into(), ..Default::default() });
             let outcome = Some(pb::TaskOutcome { outcome: Some(lines), ..Default::default() });
-            let done = pb::WorkerMessage { message: Some(worker_message::Message::Done(pb::TaskDone { id, outcome })) };
+            let done = pb::WorkerMessage {
+                message: Some(worker_message::Message::Done(pb::TaskDone { id, outcome, cpu_ns: 0 })),
+            };
             body.push(0);
             body.extend((done.encoded_len() as u32).to_be_bytes());
             done.encode(&mut body).unwrap();
