@@ -25,11 +25,11 @@ use skald_tls::ClientFiles;
 pub(crate) use self::memcached::MemcachedTls;
 
 /// Lifetime of an entry in Redis or Memcached. Dashboards repeat their queries within it, and unused entries expire.
-const SHARED_TTL: Duration = Duration::from_secs(3600);
+const SHARED_TTL: Duration = Duration::from_hours(1);
 
 /// Maximum age of the data in a disk cache, as `docs/format/deletes.md` promises it. On the longest way there, a result is
 /// rewritten, then copied from Memcached to Redis, and from there to a disk. No value moves the other way.
-const DATA_AGE_MAX: Duration = Duration::from_secs(20 * 3600);
+const DATA_AGE_MAX: Duration = Duration::from_hours(20);
 const _: () = assert!(
     RESULT_REWRITE_AGE_MAX.as_secs() + 2 * SHARED_TTL.as_secs() + DISK_AGE_MAX.as_secs() <= DATA_AGE_MAX.as_secs()
 );

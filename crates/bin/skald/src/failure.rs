@@ -7,7 +7,7 @@ use skald_server::Lifecycle;
 use tokio::time::sleep;
 
 /// Time for the shutdown, whose steps may wait for the lost task in vain.
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(60);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Stops the process once an essential task has failed.
 pub(crate) async fn watch(lifecycle: Lifecycle) {

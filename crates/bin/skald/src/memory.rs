@@ -37,7 +37,7 @@ const CACHE_GROWTH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Interval at which caches evict the entries that were not used in it. Most belong to sections that have been replaced. They
 /// would stay until a cache is full, and scattered over the heap they pin half as much again. A daily report keeps its entries.
-const UNUSED_ENTRY_INTERVAL: Duration = Duration::from_secs(25 * 3600);
+const UNUSED_ENTRY_INTERVAL: Duration = Duration::from_hours(25);
 
 /// Minimum interval between warnings of evicted queries.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);

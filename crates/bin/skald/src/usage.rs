@@ -21,7 +21,7 @@ const SMALL_BYTES_MAX: usize = 64 << 10;
 const MEDIUM_INTERVAL: Duration = Duration::from_secs(15);
 const MEDIUM_BYTES_MAX: usize = 1 << 20;
 /// A report costs as much for each stream as a third of a push, however little the stream has sent.
-const LONG_INTERVAL: Duration = Duration::from_secs(60);
+const LONG_INTERVAL: Duration = Duration::from_mins(1);
 
 /// A process that is always busy sends at this interval, once it has used up a burst of reports at the short one.
 const BUSY_INTERVAL: Duration = Duration::from_secs(5);

@@ -44,7 +44,10 @@ impl Peer {
 
     /// The offset of its clock, or 0 if that may be within the tolerance. `None` without enough samples.
     fn offset_ms(&self) -> Option<i64> {
-        let (first_at, _) = self.samples.front().filter(|_| self.samples.len() == SAMPLES)?;
+        let (first_at, _) = self.samples.front()?;
+        if self.samples.len() != SAMPLES {
+            return None;
+        }
         let best = self.samples.iter().map(|(_, offset)| *offset).max()?;
         // Reports that arrive rarely have waited on their way.
         let delay_max = millis(self.heard_at.saturating_sub(*first_at));

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use futures::{
     FutureExt,
     executor::{LocalPool, block_on},
@@ -43,7 +45,7 @@ fn the_largest_query_is_evicted_and_the_others_continue() {
     drop(large);
     drop(middle);
     assert!(small.hold(50 * MIB).is_ok());
-    assert!(matches!(small.hold(60 * MIB), Err(Shortage::Largest { .. })), "alone it may be too large");
+    assert_matches!(small.hold(60 * MIB), Err(Shortage::Largest { .. }), "alone it may be too large");
     drop(small);
     assert_eq!(memory.reserved(Part::Queries), 0);
 }
@@ -282,7 +284,7 @@ fn an_owner_pays_for_the_growth_of_its_own_queries() {
     let memory = memory();
     let other = query_of(&memory, "b", 20 * MIB);
     let own = [8, 9, 8, 8].map(|size| query_of(&memory, "a", size * MIB));
-    assert!(matches!(own[0].hold(12 * MIB), Err(Shortage::Largest { .. })));
+    assert_matches!(own[0].hold(12 * MIB), Err(Shortage::Largest { .. }));
     assert!(!is_evicted(&other) && memory.queries_ended() == 1);
 }
 
@@ -309,7 +311,7 @@ fn evicted_queries_that_still_hold_memory_never_let_the_process_exceed_its_limit
     let memory = memory();
     let _many = [5; 11].map(|size| query_of(&memory, "a", size * MIB));
     let other = memory.share_for(Part::Queries, Owner::named("b"));
-    assert!(matches!(other.hold(25 * MIB), Err(Shortage::Full { .. })));
+    assert_matches!(other.hold(25 * MIB), Err(Shortage::Full { .. }));
 }
 
 #[test]

@@ -151,7 +151,10 @@ impl Guard {
         user: Option<&User>,
         parts: &mut Parts,
     ) -> Result<(), ApiError> {
-        let Some(route) = route.filter(|_| self.tenants.has_wildcard()) else { return Ok(()) };
+        let Some(route) = route else { return Ok(()) };
+        if !self.tenants.has_wildcard() {
+            return Ok(());
+        }
         wildcard::refuse(&self.tenants, route, parts)?;
         wildcard::expand(self.list_tenants.as_ref(), route, user, parts).await
     }

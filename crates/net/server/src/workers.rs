@@ -138,7 +138,10 @@ impl Workers {
     /// so the caller must be able to do that work itself.
     pub fn run_if_free(&self, work: impl FnOnce(&TimeSlice) + Send + 'static) -> Option<AbortOnDropHandle<()>> {
         // A simulation runs one job at a time, on its runtime's thread.
-        let permit = self.try_acquire().filter(|_| !InlineBlocking::is_entered())?;
+        if InlineBlocking::is_entered() {
+            return None;
+        }
+        let permit = self.try_acquire()?;
         let work: BoxedWork = Box::new(|slice| {
             work(slice);
             Box::new(())

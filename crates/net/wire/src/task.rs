@@ -290,6 +290,8 @@ pub enum SurveyKind {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use skald_model::Labels;
 
     use super::*;
@@ -433,7 +435,7 @@ mod tests {
         let unknown = Err(DecodeError::UnknownTask);
         assert_eq!(decoded("t", None), unknown);
         assert_eq!(decoded("t", Some(Message::Survey(pb::SurveyTask::default()))), unknown);
-        assert!(matches!(decoded("", Some(Message::Log(pb::LogTask::default()))), Err(DecodeError::Malformed(_))));
+        assert_matches!(decoded("", Some(Message::Log(pb::LogTask::default()))), Err(DecodeError::Malformed(_)));
         let streams = Some(pb::StreamRange { from: vec![9].into(), ..Default::default() });
         let leaf = Message::Leaf(pb::LeafTask { metric: None, streams, kept: None });
         assert_eq!(decoded("t", Some(leaf)), Err(RpcError::Invalid("malformed labels".into()).into()));

@@ -37,8 +37,8 @@ impl Default for GatewayConfig {
     fn default() -> Self {
         Self {
             open_delay: Duration::ZERO,
-            root_probe: Duration::from_secs(60),
-            log_probe: Duration::from_secs(300),
+            root_probe: Duration::from_mins(1),
+            log_probe: Duration::from_mins(5),
             grace: GRACE,
             entry_bytes_max: ENTRY_BYTES_MAX,
             unfolded_bytes_max: UNFOLDED_BYTES_MAX,

@@ -20,7 +20,7 @@ pub(crate) const REPORTS_WAITING_MAX: usize = 64;
 const SUSPECTED_MAX: usize = 256;
 
 /// An object is reported at most once in this time, however many queries fail on it.
-const REPORT_INTERVAL: Duration = Duration::from_secs(60);
+const REPORT_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Commits the `reports` one by one, until the future is dropped.
 pub(crate) async fn run(shard: Arc<ShardReader>, reports: &mut mpsc::Receiver<LossRecord>, metrics: GatewayMetrics) {

@@ -2,7 +2,7 @@ mod damage;
 mod floors;
 mod usage;
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use prometheus_client::registry::Registry;
@@ -146,8 +146,8 @@ async fn startup_survives_a_bucket_outage() {
     };
     tokio::time::timeout(Duration::from_secs(60), tried).await.expect("it tries at once");
     let error = objects(&gateway, "t", &[]).await.unwrap_err();
-    assert!(matches!(&error, RpcError::Unavailable(text) if text.contains("not ready")), "{error}");
-    assert!(matches!(gateway.seen().await, Err(RpcError::Unavailable(_))));
+    assert_matches!(&error, RpcError::Unavailable(text) if text.contains("not ready"), "{error}");
+    assert_matches!(gateway.seen().await, Err(RpcError::Unavailable(_)));
 
     // One more attempt fails.
     bucket.reject_next(1);
@@ -198,7 +198,7 @@ async fn pushes_save_the_fetch_and_heal_lost_ones() {
     assert_eq!(cluster.footer_reads() - before, 1);
     let bad = [notice(4, &third), pb::CommitNotice { directory: Bytes::from_static(b"x"), ..notice(3, &third) }];
     for notice in bad {
-        assert!(matches!(gateway.committed(notice).await, Err(RpcError::Invalid(_))));
+        assert_matches!(gateway.committed(notice).await, Err(RpcError::Invalid(_)));
     }
 }
 
@@ -240,7 +240,7 @@ async fn new_roots_come_by_push_and_by_gossip_without_listing() {
     assert_eq!(cluster.store.stats().of(Operation::List).requests, lists);
     for notice in [("1", 3), ("0", 0)] {
         let notice = pb::RootNotice { shard: notice.0.into(), generation: notice.1, floors: Vec::new() };
-        assert!(matches!(gateway.rooted(notice).await, Err(RpcError::Invalid(_))));
+        assert_matches!(gateway.rooted(notice).await, Err(RpcError::Invalid(_)));
     }
 }
 
@@ -374,7 +374,7 @@ async fn malformed_requests_are_rejected() {
     let gateway = cluster.gateway().await;
     let need = Some(pb::CommitVector { positions: vec![pb::LogPosition { writer: "a/b".into(), seq: 1 }] });
     for bad in [request("", &[]), request("a/b", &[]), pb::ViewRequest { need, ..request("t", &[]) }] {
-        assert!(matches!(gateway.view(bad).await, Err(RpcError::Invalid(_))));
+        assert_matches!(gateway.view(bad).await, Err(RpcError::Invalid(_)));
     }
 }
 

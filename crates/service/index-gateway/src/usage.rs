@@ -31,7 +31,7 @@ use crate::service::IndexGateway;
 use tables::DailyTables;
 
 /// Interval between writes, and so the time whose counts a crash loses.
-const SAVE_INTERVAL: Duration = Duration::from_secs(60);
+const SAVE_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Time for which a bucket that is down may delay a shutdown.
 const LAST_SAVE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -42,7 +42,7 @@ const KEYS_PER_LIST: usize = 1000;
 /// these bounds.
 const PAUSE_FACTOR: u32 = 500;
 const PAUSE_MIN: Duration = Duration::from_secs(5);
-const PAUSE_MAX: Duration = Duration::from_secs(3600);
+const PAUSE_MAX: Duration = Duration::from_hours(1);
 
 type TenantGauges = Family<[(&'static str, String); 1], Gauge>;
 
@@ -183,7 +183,9 @@ impl UsageApi for UsageService {
         found.retain(|(day, _)| (days.first..=days.last).contains(day));
         let mut counted = Vec::new();
         for (day, mut objects) in DayObjects::by_day(found) {
-            if let Some(id) = objects.merged.filter(|_| !objects.increments.is_empty()) {
+            if let Some(id) = objects.merged
+                && !objects.increments.is_empty()
+            {
                 let encoded = self.store.get(&keys::usage_key(day, id)).await.map_err(unavailable)?;
                 objects.exclude(&Table::contained(&encoded));
             }

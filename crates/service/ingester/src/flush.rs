@@ -147,13 +147,15 @@ impl Flusher {
     /// Uploads `file`. Checks the volume instead if there is no file, or a check or a loss is outstanding.
     async fn exchange(&self, log: &mut LogWriter, file: Option<Arc<FlushFile>>) -> Result<Step, StepError> {
         let volume = self.volume().await;
-        let correction = match file.filter(|_| self.integrity.is_settled()) {
-            Some(file) => match log.commit(&volume, file.flush_id, &file.directory, file.body()).await? {
-                CommitOutcome::Committed => return Ok(Step::Commit(file.clone(), Some(file.directory.clone()))),
-                CommitOutcome::Found => return Ok(Step::Commit(file.clone(), self.stored_directory(&file).await)),
-                CommitOutcome::Refused(correction) => Some(correction),
-            },
-            None => log.probe(&volume).await?,
+        let correction = match file {
+            Some(file) if self.integrity.is_settled() => {
+                match log.commit(&volume, file.flush_id, &file.directory, file.body()).await? {
+                    CommitOutcome::Committed => return Ok(Step::Commit(file.clone(), Some(file.directory.clone()))),
+                    CommitOutcome::Found => return Ok(Step::Commit(file.clone(), self.stored_directory(&file).await)),
+                    CommitOutcome::Refused(correction) => Some(correction),
+                }
+            }
+            _ => log.probe(&volume).await?,
         };
         if let Some(correction) = self.put_back(log, &volume, correction).await? {
             self.report_correction(&volume, &correction).await?;

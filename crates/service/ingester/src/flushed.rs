@@ -145,7 +145,10 @@ impl Flushed {
         let _checking = self.checking.lock().await;
         let dir = self.parts.dir.clone();
         let object = blocking(move || dir.uncommitted()).await.expect("cloning does not panic");
-        let Some(object) = object.filter(|_| !self.parts.period.is_zero()) else { return Ok(false) };
+        let Some(object) = object else { return Ok(false) };
+        if self.parts.period.is_zero() {
+            return Ok(false);
+        }
         Ok(self.mend(&object, Depth::Footer).await? == Verdict::Unreadable(Remedy::PutBack))
     }
 

@@ -31,7 +31,7 @@ const KEPT_FILES_MAX: usize = 512;
 const MEMTABLE_BYTES_MIN: u64 = 256 << 10;
 
 /// A store that acknowledges a write before it syncs has done so by then. Linux writes dirty pages after 30 seconds.
-const UNSYNCED_FOR: Duration = Duration::from_secs(5 * 60);
+const UNSYNCED_FOR: Duration = Duration::from_mins(5);
 
 /// Source of random numbers for writer ids, flush ids and the salts of WAL files.
 pub type Entropy = Arc<dyn Fn() -> u64 + Send + Sync>;
@@ -140,7 +140,7 @@ impl Settings {
             frozen_bytes_max: FROZEN_BYTES_MAX,
             disk_full_threshold: config.wal.disk_full_threshold,
             disk_free_bytes: DISK_FREE_BYTES,
-            stream_idle: Duration::from_secs(30 * 60),
+            stream_idle: Duration::from_mins(30),
             tick: (age / 8).clamp(Duration::from_millis(20), Duration::from_secs(1)),
             unregister_on_shutdown: config.lifecycler.unregister_on_shutdown,
             shutdown_wait: Duration::from_secs(20),

@@ -54,7 +54,7 @@ pub struct QuerierParts<'a> {
 }
 
 /// Maximum duration of a live tail, as in Loki. Clients then reconnect, possibly to a less loaded querier.
-const TAIL_MAX: Duration = Duration::from_secs(3600);
+const TAIL_MAX: Duration = Duration::from_hours(1);
 
 /// A running querier.
 pub struct Querier {

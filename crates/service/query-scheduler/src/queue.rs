@@ -7,7 +7,7 @@ use skald_wire::pb;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// The lead in time that the queue remembers.
-const LEAD_MAX: Duration = Duration::from_secs(60);
+const LEAD_MAX: Duration = Duration::from_mins(1);
 
 /// The owner of a task.
 #[derive(Clone, Debug)]

@@ -17,7 +17,7 @@ use skald_server::{ExpiringFamily, MetricRegistry, Subjects};
 use crate::rules::GroupKey;
 
 /// Time for which an idle tenant keeps its receivers. It far exceeds the delay between retries.
-const RECEIVERS_KEPT: Duration = Duration::from_secs(3600);
+const RECEIVERS_KEPT: Duration = Duration::from_hours(1);
 
 type PerGroup<M> = Family<[(&'static str, String); 2], M>;
 type PerUser<M> = ExpiringFamily<[(&'static str, String); 1], M>;

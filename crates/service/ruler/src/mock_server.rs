@@ -11,7 +11,7 @@ use axum::{
 use parking_lot::Mutex;
 
 /// Timeout for every wait. Waits take seconds unless something is broken.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Waits until `probe` returns a value.
 pub(crate) async fn wait_for<T>(description: &str, mut probe: impl FnMut() -> Option<T>) -> T {

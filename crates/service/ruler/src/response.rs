@@ -10,7 +10,7 @@ use skald_limits::mask_urls;
 const TEXT_BYTES_MAX: usize = 1024;
 
 /// Upper bound on `Retry-After`. A server that asks for a longer delay may be mistaken.
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
+const RETRY_AFTER_MAX: Duration = Duration::from_mins(5);
 
 /// The response has no success status.
 #[derive(Debug)]
@@ -35,7 +35,9 @@ pub(crate) async fn check_status(mut response: Response) -> Result<(), Rejection
     }
     let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
     let retry_after = header(header::RETRY_AFTER).and_then(|value| parse_retry_after(value, Timestamp::now()));
-    if let Some(location) = header(header::LOCATION).filter(|_| status.is_redirection()) {
+    if let Some(location) = header(header::LOCATION)
+        && status.is_redirection()
+    {
         let text = format!("it redirects to {}, which must be configured instead", mask_urls(location));
         return Err(Rejection { status, retry_after, text });
     }

@@ -26,7 +26,7 @@ use crate::{process::Process, shared::Shared};
 const FOLD_AFTER_INTERVALS: u32 = 5;
 
 /// Margin on top of the memtable's flush age, for the upload, retries and a slow bucket.
-const SETTLE_MARGIN: Duration = Duration::from_secs(3600);
+const SETTLE_MARGIN: Duration = Duration::from_hours(1);
 
 /// The catalog may take one part in this many of the memory. Beside a distributor it takes less, so that pushes go on.
 const CATALOG_PART: u64 = 2;

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{process::Process, schedulers};
 
 /// Margin on top of the memtable's flush age, for the upload, retries and a slow bucket.
-const LOOKBACK_MARGIN: Duration = Duration::from_secs(3600);
+const LOOKBACK_MARGIN: Duration = Duration::from_hours(1);
 
 pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let shared = Arc::clone(&process.shared);

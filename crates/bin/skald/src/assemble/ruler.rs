@@ -14,7 +14,7 @@ use skald_server::RulerToken;
 use crate::{process::Process, shared::Shared};
 
 /// Maximum interval between reloads of rules, and between resends of alerts.
-const RENEWAL_MAX: Duration = Duration::from_secs(60);
+const RENEWAL_MAX: Duration = Duration::from_mins(1);
 
 /// Deliveries that `/status` lists.
 const DELIVERIES_MAX: usize = 20;

@@ -27,7 +27,7 @@ const JOURNAL: &str = "import/loki/";
 
 /// Delays between searches while the bucket fails.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
-const BACKOFF_MAX: Duration = Duration::from_secs(60);
+const BACKOFF_MAX: Duration = Duration::from_mins(1);
 
 /// The search for Loki's data.
 pub(super) struct LokiData {

@@ -44,9 +44,10 @@ impl Shared {
         const REASON: &str = "storage_config names another store than the running members use: it lacks their \
         cluster's id. This process does not start until you correct storage_config. To move a cluster, stop it and \
         copy its bucket";
-        let Some(roster) = self.roster.get().filter(|_| !self.config.roles().contains(&Role::Ingester)) else {
+        let Some(roster) = self.roster.get() else { return Ok(()) };
+        if self.config.roles().contains(&Role::Ingester) {
             return Ok(());
-        };
+        }
         self.gossip.joined(self.join_wait()).await;
         let mut is_another = false;
         loop {

@@ -111,7 +111,7 @@ impl Member {
             member.has_left = state == State::Left;
         }
         let is_unnamed = records.iter().all(|(_, record)| record.instance.process.is_none());
-        if let Some(report) = member.report.filter(|_| is_unnamed) {
+        if is_unnamed && let Some(report) = member.report {
             // Version 1.4 shows the roles without a ring by their work. A scheduler has a querier's work only beside one.
             for (work, role) in [(Work::Tasks, Roles::QUERIER), (Work::Queries, Roles::FRONTEND)] {
                 if report.works & work.bit() != 0 {

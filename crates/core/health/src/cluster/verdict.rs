@@ -83,7 +83,10 @@ impl Cluster<'_> {
         let (own, others): (Vec<_>, Vec<_>) =
             self.rows.iter().partition(|row| row.member.instance.incarnation == Some(self.observations.own));
         let is_alone = others.len() > 2 && others.iter().all(|row| row.readiness == Readiness::Unreachable);
-        let own = own.first().filter(|_| is_alone)?;
+        let own = own.first()?;
+        if !is_alone {
+            return None;
+        }
         let text = format!(
             "{}, which serves this page, reaches no other process, so either it is cut off from the network, or pushes and \
              queries fail",

@@ -19,7 +19,7 @@ const TOLERATED_MIN: Duration = Duration::from_millis(400);
 /// Differences of latency up to this factor are chance.
 const NOISE: f64 = 1.25;
 /// Time for which a failed trial is not repeated.
-const TRIAL_PAUSE: Duration = Duration::from_secs(60);
+const TRIAL_PAUSE: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
 pub(super) struct ConcurrencyLimit {

@@ -56,7 +56,10 @@ impl Hedges {
     }
 
     pub(super) fn hedge_delay(&self, bytes: Option<u64>) -> Duration {
-        let Some(bytes) = bytes.filter(|_| !self.recent.is_empty()) else { return HEDGE_DELAY_DEFAULT };
+        let Some(bytes) = bytes else { return HEDGE_DELAY_DEFAULT };
+        if self.recent.is_empty() {
+            return HEDGE_DELAY_DEFAULT;
+        }
         let seconds: f64 = self.recent.iter().map(|read| read.took.as_secs_f64() / relative_size(read.bytes)).sum();
         let slow = seconds / self.recent.len() as f64 * relative_size(bytes) * SLOW_FACTOR;
         Duration::from_secs_f64(slow.clamp(HEDGE_DELAY_MIN.as_secs_f64(), HEDGE_DELAY_MAX.as_secs_f64()))

@@ -46,7 +46,7 @@ impl Default for QuerierConfig {
             multi_tenant_queries_enabled: false,
             multi_tenant_wildcard_enabled: false,
             history_without_ingesters: false,
-            query_ingesters_within: Period(Duration::from_secs(3 * 3600)),
+            query_ingesters_within: Period(Duration::from_hours(3)),
         }
     }
 }

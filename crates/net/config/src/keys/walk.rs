@@ -160,7 +160,10 @@ pub(crate) fn from_url(
     value: &Value,
     location: &str,
 ) -> Result<Option<Vec<Leaf>>, Problem> {
-    let Some(url) = value.as_str().filter(|_| ours == ["storage_config", "s3", "s3"]) else { return Ok(None) };
+    let Some(url) = value.as_str() else { return Ok(None) };
+    if ours != ["storage_config", "s3", "s3"] {
+        return Ok(None);
+    }
     let settings =
         s3_url::settings(url).map_err(|text| Problem::new(location, format!("{} {text}", written.join("."))))?;
     let leaf = |(key, value): (&str, String)| {

@@ -1,5 +1,7 @@
 //! Generated tests of the promise that no list in the overrides file ends a common rule silently.
 
+use std::assert_matches;
+
 use skald_limits::{AttributeAction, IngestionRule, Limits, OtlpConfig};
 use skald_model::TenantId;
 
@@ -157,7 +159,7 @@ fn a_default_label_that_overrules_a_common_drop_gets_a_warning() {
                 .1
         };
         let expect = format!("{}.otlp_config: the common rules drop k8s.job.name, which", layer.2);
-        assert!(matches!(&warnings("false")[..], [it] if it.text.starts_with(&expect)), "{:?}", warnings("false"));
+        assert_matches!(&warnings("false")[..], [it] if it.text.starts_with(&expect), "{:?}", warnings("false"));
         assert_eq!(warnings("true"), []);
         assert_eq!(warnings("false, attributes_config: [{action: index_label, attributes: [k8s.job.name]}]"), []);
     }

@@ -1,5 +1,7 @@
 //! Tests of the overrides file.
 
+use std::assert_matches;
+
 use super::{parse, parse_change};
 use crate::{Config, steps};
 use skald_limits::{ByteSize, Limits, LimitsTable};
@@ -98,7 +100,7 @@ fn an_entry_that_seems_meant_for_all_tenants_gets_a_warning_and_changes_no_other
         let (table, warnings) = parse("o.yaml", &text, &config).unwrap();
         assert_eq!(limits_of(&table, "shop"), &config.limits_config);
         assert_eq!(limits_of(&table, name).max_query_series, 77);
-        assert!(matches!(&warnings[..], [it] if it.text.ends_with("top-level block 'defaults'")), "{warnings:?}");
+        assert_matches!(&warnings[..], [it] if it.text.ends_with("top-level block 'defaults'"), "{warnings:?}");
         assert_eq!(parse_change("o.yaml", &text, &config, Some(&table)).unwrap().1, warnings);
     }
 }
@@ -108,7 +110,7 @@ fn a_mistake_in_the_defaults_is_reported_once() {
     let tenants = "overrides: {a: {max_query_series: 1}, b: {max_query_series: 2}}";
     let error = parse("o.yaml", &format!("defaults: {{query_timeout: 0s}}\n{tenants}"), &Config::default());
     let problems = error.unwrap_err().problems;
-    assert!(matches!(&problems[..], [it] if it.text.starts_with("defaults.query_timeout")), "{problems:?}");
+    assert_matches!(&problems[..], [it] if it.text.starts_with("defaults.query_timeout"), "{problems:?}");
 
     let mut config = Config { auth_enabled: true, ..Config::default() };
     for (is_enabled, period, expect) in [(true, "3m", "is 3m, less than a day"), (false, "90d", "has no effect")] {
@@ -116,7 +118,7 @@ fn a_mistake_in_the_defaults_is_reported_once() {
         let text = format!("defaults: {{retention_period: {period}}}\n{tenants}");
         let (_, warnings) = parse("o.yaml", &text, &config).unwrap();
         let expect = format!("defaults.retention_period {expect}");
-        assert!(matches!(&warnings[..], [it] if it.text.starts_with(&expect)), "{warnings:?}");
+        assert_matches!(&warnings[..], [it] if it.text.starts_with(&expect), "{warnings:?}");
     }
 }
 
@@ -196,7 +198,7 @@ fn an_inherited_mask_that_followed_a_change_of_names_gets_a_warning() {
             parse("o.yaml", &text, &with_common_rules(between)).unwrap().1
         };
         let expect = "overrides.t.ingestion_rules: the common rule 'b' runs first here, not after 'names'";
-        assert!(matches!(&warnings(between)[..], [warning] if warning.text.starts_with(expect)), "{between}");
+        assert_matches!(&warnings(between)[..], [warning] if warning.text.starts_with(expect), "{between}");
         assert_eq!(warnings(&format!("{between}, {{name: b, action: replace, fields: [b]}}")), []);
     }
 }

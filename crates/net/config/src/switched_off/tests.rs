@@ -1,5 +1,7 @@
 //! Each setting is reported under its switch, and not without it.
 
+use std::assert_matches;
+
 use crate::{Problem, load_tests::load, overrides};
 
 /// One case a line: the end of the reported key, and a file in which `<off|on>` holds both positions of the switch.
@@ -86,7 +88,7 @@ fn a_setting_is_reported_exactly_while_it_is_switched_off() {
             let file = [parts[0], switch, parts[3]].concat();
             load("-config.file=c.yaml", &file).unwrap_or_else(|error| panic!("{file}: {error}")).warnings
         });
-        assert!(matches!(keys(&off)[..], [found] if found.ends_with(key)), "{case}: {off:?}");
+        assert_matches!(keys(&off)[..], [found] if found.ends_with(key), "{case}: {off:?}");
         assert_eq!(keys(&on), [""; 0], "{case}");
     }
 }

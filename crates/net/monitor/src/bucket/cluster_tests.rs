@@ -1,6 +1,9 @@
 //! Three equal processes on a bucket with faults, with the default timeouts and a paused clock.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::{
+    assert_matches,
+    sync::atomic::{AtomicU64, Ordering::Relaxed},
+};
 
 use skald_blob::{FaultPlan, FaultStore, MemoryStore};
 use skald_gossip::Gossip;
@@ -93,6 +96,6 @@ async fn a_process_that_alone_has_no_bucket_gives_its_work_up() {
     let faults: [Injection; 2] = [|it, _| it.reject_next(u64::MAX), |it, _| delay(it, 0, &[600])];
     for fault in faults {
         let given_up = run(0, [fault, |_, _| (), |_, _| ()]).await;
-        assert!(matches!(given_up, [Some(..30), None, None]), "{given_up:?}");
+        assert_matches!(given_up, [Some(..30), None, None]);
     }
 }

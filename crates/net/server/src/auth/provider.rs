@@ -23,7 +23,7 @@ use super::{
 };
 
 /// Interval between fetches of the keys. A revoked key stays trusted for up to this long.
-const URL_PERIOD: Duration = Duration::from_secs(60);
+const URL_PERIOD: Duration = Duration::from_mins(1);
 
 /// Minimum interval between fetches caused by tokens, since any client can send a token with an unknown key.
 const FETCH_INTERVAL_MIN: Duration = Duration::from_secs(5);

@@ -50,7 +50,10 @@ impl Resource {
 
     /// Makes a 401 `response` name the metadata. Clients read only the first challenge, so it replaces the other.
     pub(super) fn challenge(&self, request: &Parts, has_credentials: bool, response: &mut Response) {
-        let Some(url) = self.url(request).filter(|_| response.status() == StatusCode::UNAUTHORIZED) else { return };
+        let Some(url) = self.url(request) else { return };
+        if response.status() != StatusCode::UNAUTHORIZED {
+            return;
+        }
         let error = if has_credentials { ", error=\"invalid_token\"" } else { "" };
         let metadata = format!("{url}/.well-known/oauth-protected-resource{ASSISTANTS}");
         let scope =

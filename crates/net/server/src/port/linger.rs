@@ -61,7 +61,10 @@ impl Drop for Lingering {
             Err(error) => error.kind() == ErrorKind::WouldBlock,
         };
         // Without a runtime, the process is exiting.
-        let Some(runtime) = Handle::try_current().ok().filter(|_| is_open) else { return };
+        let Some(runtime) = Handle::try_current().ok() else { return };
+        if !is_open {
+            return;
+        }
         let Ok(permit) = Arc::clone(&self.closer.permits).try_acquire_owned() else { return };
         // `drop` cannot move the stream out, so a duplicate descriptor keeps the socket open.
         let socket = self.stream.as_fd().try_clone_to_owned().map(net::TcpStream::from);

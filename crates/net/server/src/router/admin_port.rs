@@ -45,9 +45,10 @@ pub(crate) fn router(http: Router) -> Router {
 
 /// Rejects a request that arrived on the wrong port. Routes that need no permission are served on both.
 pub(crate) async fn middleware(State(routing): State<PortRouting>, request: Request, next: Next) -> Response {
-    let Some(path) = request.extensions().get::<MatchedPath>().filter(|_| routing.has_admin_port) else {
+    let Some(path) = request.extensions().get::<MatchedPath>() else { return next.run(request).await };
+    if !routing.has_admin_port {
         return next.run(request).await;
-    };
+    }
     let route = path.as_str().strip_prefix(&*routing.prefix).unwrap_or(path.as_str());
     let is_admin = request.extensions().get::<OnAdminPort>().is_some();
     let text = match (Requirement::of(route, routing.has_page), is_admin) {

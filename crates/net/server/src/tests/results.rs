@@ -44,7 +44,9 @@ async fn a_result_without_memory_fails_only_its_task() {
     let run = async |tenant: &str, megabytes: usize| {
         let lines = Outcome::Log(pb::LogOutcome { entries: vec![0; megabytes << 20].into(), next_hash: None });
         let outcome = Some(pb::TaskOutcome { outcome: Some(lines), ..Default::default() });
-        results.unbounded_send(Ok(pb::WorkerMessage { message: Some(Done(pb::TaskDone { id: 1, outcome })) })).unwrap();
+        results
+            .unbounded_send(Ok(pb::WorkerMessage { message: Some(Done(pb::TaskDone { id: 1, outcome, cpu_ns: 0 })) }))
+            .unwrap();
         let outcome = frontend.execute(pb::ExecuteRequest { tenant: tenant.into(), ..Default::default() }).await;
         match outcome.map(|outcome| outcome.outcome.unwrap()) {
             Ok(Outcome::Log(lines)) => format!("{} MiB", lines.entries.len() >> 20),

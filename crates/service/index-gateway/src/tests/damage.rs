@@ -1,5 +1,7 @@
 //! Views of a bucket with missing and damaged objects.
 
+use std::assert_matches;
+
 use skald_blob::{BlobError, DiagnosingStore, FaultStore};
 use skald_catalog::{Extent, LossRecord, LossState, LossSubject};
 
@@ -115,7 +117,7 @@ async fn an_outage_is_no_loss() {
     cluster.flush("a", 1, &["t"]).await;
     bucket.reject_next(1);
     let request = replicated("t", &[("a", 1)], &[]);
-    assert!(matches!(gateway.view(request.clone()).await, Err(RpcError::Unavailable(_))));
+    assert_matches!(gateway.view(request.clone()).await, Err(RpcError::Unavailable(_)));
     assert_eq!(keys(&gateway.view(request).await.unwrap()), [log("a", 1)]);
 }
 

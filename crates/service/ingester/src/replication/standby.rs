@@ -26,11 +26,11 @@ pub(crate) use self::frame::StandbyFrame;
 /// A slow owner usually gets its push within this time, and a hand-over would send it the bytes twice.
 const PUSH_WAIT: Duration = Duration::from_secs(2);
 /// Long enough for a restart. An owner that returns after a takeover flushes the same rows again.
-const SILENCE_WAIT: Duration = Duration::from_secs(60);
+const SILENCE_WAIT: Duration = Duration::from_mins(1);
 /// Time for an owner to encode and upload a full memtable on a busy machine.
-const FLUSH_WAIT: Duration = Duration::from_secs(60);
+const FLUSH_WAIT: Duration = Duration::from_mins(1);
 /// A restart makes the owner's memtable young again. The allowance for that stays well within the queriers' lookback.
-const RESTART_ALLOWANCE_MAX: Duration = Duration::from_secs(600);
+const RESTART_ALLOWANCE_MAX: Duration = Duration::from_mins(10);
 /// Offering this many bytes of frames to reads costs about as much as a round that confirms them.
 const SERVED_BYTES_PER_ROUND: u64 = 2 << 20;
 /// Approximate memory of a frame in the tracker.

@@ -51,9 +51,10 @@ impl Builder {
             self.sweep();
             for tenant in self.tables.active().tenants() {
                 let memtable = self.tables.active();
-                let Some(next) = self.sections.next_object(&memtable, &tenant).filter(|_| !stop.is_cancelled()) else {
+                let Some(next) = self.sections.next_object(&memtable, &tenant) else { continue };
+                if stop.is_cancelled() {
                     continue;
-                };
+                }
                 let this = self.clone();
                 blocking(move || this.build(&memtable, &tenant, &next)).await.expect("encoding does not panic");
             }

@@ -78,7 +78,10 @@ impl Chain {
             is_old: now_ns.saturating_sub(*self.recent_since_ns.get_or_insert(now_ns)) >= OLD_NS,
             is_paused: now_ns.saturating_sub(self.seen_ns) >= PAUSE_NS,
         };
-        let kept = policy::next_encoding(&self.encoded, recent).filter(|_| !self.is_closed)?;
+        let kept = policy::next_encoding(&self.encoded, recent)?;
+        if self.is_closed {
+            return None;
+        }
         Some(NextObject { kept, offsets: self.offset_after(kept)..self.seen_bytes })
     }
 

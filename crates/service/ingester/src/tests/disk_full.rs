@@ -1,6 +1,6 @@
 //! Tests with a completely full disk: pushes fail, no acknowledged row is lost, and flushes free space.
 
-use std::{io, path::Path, sync::atomic::AtomicBool};
+use std::{assert_matches, io, path::Path, sync::atomic::AtomicBool};
 
 use skald_disk::{DirEntry, DirLock, DiskFile, Metadata};
 
@@ -111,7 +111,7 @@ async fn fill(world: &World, ingester: &Ingester, flushes: &FullDisk, memtables:
     };
     ingester.shared().tables.wait_until(settled).await;
     world.disk.set_capacity(Some(world.disk.used_bytes()));
-    assert!(matches!(push(ingester, 1000).await, Err(RpcError::Unavailable(_))));
+    assert_matches!(push(ingester, 1000).await, Err(RpcError::Unavailable(_)));
     rows
 }
 

@@ -1,5 +1,7 @@
 //! Tests of a store that forgets objects after their commit.
 
+use std::assert_matches;
+
 use skald_catalog::{Change, CommitId, Content, Extent, LossState, LossSubject, RootOutcome, keys};
 use skald_model::LogPosition;
 
@@ -90,7 +92,7 @@ async fn commit(world: &World, change: Change) {
     };
     let generation = base.root().generation + 1;
     let outcome = catalog.commit(&base, CommitId(generation.into()), Timestamp(0), change).await.unwrap();
-    assert!(matches!(outcome, RootOutcome::Committed(_)));
+    assert_matches!(outcome, RootOutcome::Committed(_));
     world.gossip.lock().as_ref().unwrap().raise_generation("0", generation);
 }
 
@@ -251,7 +253,7 @@ async fn a_gap_that_is_only_partly_kept_is_still_recorded() {
     flushes.ingester.flush().await;
     assert_eq!(flushes.world.bucket_rows().await, flushes.rows[1..]);
     let losses = flushes.world.losses().await;
-    assert!(matches!(&losses[..], [LossRecord { subject: LossSubject::Gap { .. }, state: LossState::GivenUp, .. }]));
+    assert_matches!(&losses[..], [LossRecord { subject: LossSubject::Gap { .. }, state: LossState::GivenUp, .. }]);
 }
 
 #[tokio::test]

@@ -1,5 +1,7 @@
 //! Tests of covered frames: they stay until a fold has verified their object, and heal it if it is lost.
 
+use std::assert_matches;
+
 use skald_catalog::{Change, CommitId, Content, Extent, LossState, LossSubject};
 use skald_model::LogPosition;
 
@@ -175,7 +177,7 @@ async fn a_damaged_kept_file_is_no_copy() {
     let disk = &cluster.world().disk;
     let file = disk.list(Path::new(WAL_DIR)).unwrap().into_iter().find(|entry| entry.name.ends_with(".wal")).unwrap();
     disk.flip_bit(&Path::new(WAL_DIR).join(file.name), 80 * 8).unwrap();
-    assert!(matches!(cluster.lost_rows("t", 0), Err(RpcError::Unavailable(_))));
+    assert_matches!(cluster.lost_rows("t", 0), Err(RpcError::Unavailable(_)));
 
     cluster.commit(true, Some((LossSubject::flushed(&cluster.object), LossState::Covered))).await;
     cluster.released().await;

@@ -1,5 +1,7 @@
 //! Tests of limits: pushes that are rejected, and pushes that are only delayed.
 
+use std::assert_matches;
+
 use skald_memory::Part;
 
 use super::*;
@@ -72,13 +74,13 @@ async fn malformed_pushes_get_an_error_and_change_nothing() {
         pb::PushBatches { tenant: "a/b".to_owned(), ..push_of(1, vec![good.clone()]) },
         push_of(1, vec![good.slice(..good.len() - 1)]),
     ] {
-        assert!(matches!(ingester.push(request).await, Err(RpcError::Invalid(_))));
+        assert_matches!(ingester.push(request).await, Err(RpcError::Invalid(_)));
     }
     assert!(query(&ingester, all()).await.unwrap().1.is_empty());
-    assert!(matches!(
+    assert_matches!(
         query(&ingester, pb::QueryRows { query: "{a=".to_owned(), ..all() }).await,
         Err(RpcError::Invalid(_))
-    ));
+    );
 }
 
 #[tokio::test]
@@ -87,7 +89,7 @@ async fn a_full_disk_rejects_pushes_and_recovers() {
     let ingester = world.start().await;
     let first = push(&ingester, 1).await.unwrap();
     world.disk.set_capacity(Some(world.disk.used_bytes() + 10));
-    assert!(matches!(push(&ingester, 2).await, Err(RpcError::Unavailable(_))));
+    assert_matches!(push(&ingester, 2).await, Err(RpcError::Unavailable(_)));
     world.disk.set_capacity(None);
     let third = push(&ingester, 3).await.unwrap();
     assert_eq!(read_everything(&world, &ingester).await, BTreeSet::from([first, third]));

@@ -1,6 +1,6 @@
 //! Tests of memory sections: when they are encoded and dropped, and that each row is in a section or sent, never both.
 
-use std::ops::Range;
+use std::{assert_matches, ops::Range};
 
 use futures::StreamExt;
 use skald_catalog::WINDOW_NS;
@@ -156,7 +156,7 @@ async fn a_flushed_section_is_readable_until_its_lease_ends() {
     while world.process.reserved(Part::Rows) > 0 {
         tokio::time::sleep(ingester.shared().settings.tick).await;
     }
-    assert!(matches!(rows_of(&ingester, &answer).await, Err(RpcError::Unavailable(_))));
+    assert_matches!(rows_of(&ingester, &answer).await, Err(RpcError::Unavailable(_)));
 }
 
 #[tokio::test]

@@ -1,5 +1,7 @@
 //! Volumes that disagree with the bucket: older, newer, copied, or of another cluster.
 
+use std::assert_matches;
+
 use skald_catalog::{Change, CommitId, Content, LossState, LossSubject, WatermarkRecord, keys};
 use skald_model::Writer;
 
@@ -215,7 +217,7 @@ async fn a_foreign_volume_that_is_noticed_late_is_neither_served_nor_flushed() {
     let before = world.volume();
     world.store.reject_next(u64::MAX);
     let ingester = world.start().await;
-    assert!(matches!(query(&ingester, all()).await, Err(RpcError::Unavailable(_))));
+    assert_matches!(query(&ingester, all()).await, Err(RpcError::Unavailable(_)));
     world.store.reject_next(0);
     world.terminate.cancelled().await;
     assert!(push(&ingester, 2).await.is_err());

@@ -71,9 +71,9 @@ impl Fetcher {
         let is_exact = all.as_ref().is_none_or(|blocks| blocks::are_wasteful(blocks, needed_bytes));
         let (parts, blocks, missing) = (Vec::new(), Vec::new(), Vec::new());
         let mut lookup = Lookup { fetcher: self, read, name, origin, is_exact, parts, blocks, missing };
-        match all.filter(|_| !is_exact) {
-            Some(blocks) => lookup.find_blocks(blocks).await,
-            None => lookup.find_parts().await,
+        match all {
+            Some(blocks) if !is_exact => lookup.find_blocks(blocks).await,
+            _ => lookup.find_parts().await,
         }
         lookup
     }

@@ -24,7 +24,7 @@ use super::{Fetcher, Region, regions::RegionKind};
 use crate::caches::ContentHash;
 
 /// Rules and refreshes read the rows of this age. A window is merged no sooner after its end.
-const RECENT: Duration = Duration::from_secs(15 * 60);
+const RECENT: Duration = Duration::from_mins(15);
 /// Bytes of a section that are counted and fetched together.
 const EXTENT_BYTES: u64 = 4 << 20;
 /// Number of extents whose requests are counted.

@@ -1,5 +1,7 @@
 //! Damaged objects, and bad bytes in the cache.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 use skald_blob::BlobStore;
 
@@ -50,7 +52,7 @@ async fn lost_rows_fail_the_query_and_bypass_the_results_cache() {
     let outcome = world
         .run(Task::Freshness(pb::FreshnessTask { from_ns: WINDOW, to_ns: WINDOW + SECOND, ..Default::default() }))
         .await;
-    assert!(matches!(outcome, Outcome::Freshness(pb::FreshnessOutcome { rows_in_memory: true, .. })), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Freshness(pb::FreshnessOutcome { rows_in_memory: true, .. }));
 }
 
 #[tokio::test]

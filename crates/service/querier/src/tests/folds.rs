@@ -1,6 +1,6 @@
 //! The cache keeps the bytes that a fold only moves, and never serves those that a rewrite has replaced.
 
-use std::sync::Arc;
+use std::{assert_matches, sync::Arc};
 
 use futures::FutureExt;
 use skald_bench_corpus::Random;
@@ -82,7 +82,7 @@ async fn refresh(world: &World) -> (Vec<String>, u64) {
                 series.sort();
                 answers.push(series.concat());
             }
-            other => assert!(matches!(other, Outcome::Freshness(_)), "{other:?}"),
+            other => assert_matches!(other, Outcome::Freshness(_)),
         }
     }
     (answers, requests)

@@ -1,5 +1,7 @@
 //! Counts from the full-text index are those of a search of every line.
 
+use std::assert_matches;
+
 use skald_bench_corpus::Random;
 use skald_blob::BlobStore;
 use skald_segment::{Directory, DirectoryRead, SectionIndex};
@@ -95,7 +97,7 @@ async fn checked(world: &World, query: &str) -> pb::TaskStats {
     let (expect, plain) = unoptimized(world, task(query)).await;
     assert_eq!(plain.pages_selected_by_index + plain.pages_skipped_by_index, 0, "{query}");
     let outcome = world.outcome(task(query)).await;
-    assert!(matches!(expect, Outcome::Metric(_)), "{query}: {expect:?}");
+    assert_matches!(expect, Outcome::Metric(_), "{query}: {expect:?}");
     assert_eq!(outcome.outcome.unwrap(), expect, "{query}");
     outcome.stats.unwrap()
 }

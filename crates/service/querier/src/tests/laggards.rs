@@ -1,6 +1,6 @@
 //! Hung and slow ingesters. The clock is paused, so all measured time is spent waiting for them.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use futures::future::join_all;
 use skald_limits::{Limits, LimitsTable};
@@ -39,9 +39,9 @@ async fn all_kinds(world: &World) -> Duration {
     assert_eq!(lines(world, log_task(true, 5_000)).await.len(), ROWS);
     assert_eq!(count(world).await, ROWS as f64);
     let streams = pb::Selection { matchers: "{app=~\".+\"}".into(), from_ns, to_ns, ..Default::default() };
-    assert!(matches!(world.run(Task::Streams(streams)).await, Outcome::Streams(_)));
+    assert_matches!(world.run(Task::Streams(streams)).await, Outcome::Streams(_));
     let freshness = pb::FreshnessTask { from_ns, to_ns, ..Default::default() };
-    assert!(matches!(world.run(Task::Freshness(freshness)).await, Outcome::Freshness(_)));
+    assert_matches!(world.run(Task::Freshness(freshness)).await, Outcome::Freshness(_));
     start.elapsed()
 }
 

@@ -1,6 +1,6 @@
 //! Live tails over a real websocket, and the worker against a fake scheduler.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use futures::{SinkExt, StreamExt};
@@ -156,7 +156,7 @@ async fn the_worker_works_and_leaves_in_order() {
     let Some(worker_message::Message::Done(done)) = receive().await else { panic!() };
     let outcome = done.outcome.unwrap();
     assert_eq!((done.id, outcome.stats.unwrap().queue_ns), (7, 5));
-    assert!(matches!(outcome.outcome, Some(pb::task_outcome::Outcome::Log(log)) if !log.entries.is_empty()));
+    assert_matches!(outcome.outcome, Some(pb::task_outcome::Outcome::Log(log)) if !log.entries.is_empty());
     // The request ID and trace context propagate to the ingesters.
     assert_eq!(world.last_caller(0), (Some("r-1".into()), Some(traceparent.into())));
 
@@ -168,7 +168,7 @@ async fn the_worker_works_and_leaves_in_order() {
     send(scheduler_message::Message::Start(start)).await.unwrap();
     world.until_hanging(0, 1).await;
     send(scheduler_message::Message::Cancel(pb::TaskCancel { id: 9 })).await.unwrap();
-    assert!(matches!(receive().await, Some(worker_message::Message::Done(done)) if done.id == 9));
+    assert_matches!(receive().await, Some(worker_message::Message::Done(done)) if done.id == 9);
     world.until_hanging(0, 0).await;
     // Cancelling an unknown task has no effect.
     send(scheduler_message::Message::Cancel(pb::TaskCancel { id: 8 })).await.unwrap();

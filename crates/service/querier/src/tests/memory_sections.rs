@@ -1,5 +1,7 @@
 //! Memory sections give the same results as the rows in them, also if they cannot be read.
 
+use std::assert_matches;
+
 use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
 
 use super::{
@@ -55,7 +57,7 @@ async fn sections_are_counted_sharded_and_cached_like_stored_ones() {
     assert_eq!(world.section_reads(0), reads);
 
     let outcome = world.run(Task::Metric(pb::MetricTask { bytes_max: 1, ..search })).await;
-    assert!(matches!(&outcome, Outcome::Shards(shards) if shards.streams.len() == 3), "{outcome:?}");
+    assert_matches!(&outcome, Outcome::Shards(shards) if shards.streams.len() == 3);
 }
 
 #[tokio::test]

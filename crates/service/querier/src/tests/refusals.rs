@@ -1,5 +1,7 @@
 //! Tasks that are invalid, or need too much memory.
 
+use std::assert_matches;
+
 use skald_limits::{ByteSize, Limits, LimitsTable};
 use skald_memory::Part;
 use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
@@ -33,7 +35,7 @@ async fn a_query_beyond_its_memory_fails_alone() {
     assert_eq!(counted, 1_400.0);
     allow(&world, ByteSize(0));
     assert_eq!(lines(&world, log_task(true, 5_000)).await.len(), 1_400);
-    assert!(matches!(world.run(series).await, Outcome::Metric(_)));
+    assert_matches!(world.run(series).await, Outcome::Metric(_));
 
     let others = world.executor.memory.share(Part::Folds);
     others.force_hold(u64::MAX / 16 * 15);

@@ -1,5 +1,7 @@
 //! Tasks that read too much, and come back to be divided or stop early.
 
+use std::assert_matches;
+
 use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
 
 use super::{
@@ -30,7 +32,7 @@ async fn large_tasks_come_back_as_shards_that_make_up_the_whole() {
     assert_eq!(parts, whole);
     // One stream cannot be divided.
     let query = "sum(count_over_time({app=\"a\"}[4h]))".to_owned();
-    assert!(matches!(world.run(Task::Metric(pb::MetricTask { query, ..task(5_000) })).await, Outcome::Metric(_)));
+    assert_matches!(world.run(Task::Metric(pb::MetricTask { query, ..task(5_000) })).await, Outcome::Metric(_));
 }
 
 #[tokio::test]
@@ -81,8 +83,8 @@ async fn large_tasks_tell_whether_their_pages_span_several_splits() {
             ..Default::default()
         };
         let outcome = world.run(Task::Metric(task)).await;
-        assert!(matches!(&outcome, Outcome::Shards(shards) if shards.long_pages == is_long), "{outcome:?}");
-        assert!(matches!(&outcome, Outcome::Shards(it) if (it.page_span_ns > 720 * SECOND) == is_long), "{outcome:?}");
+        assert_matches!(&outcome, Outcome::Shards(shards) if shards.long_pages == is_long);
+        assert_matches!(&outcome, Outcome::Shards(it) if (it.page_span_ns > 720 * SECOND) == is_long);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tasks without optimisations read every line whole, and give the same results.
 
-use std::sync::Arc;
+use std::{assert_matches, sync::Arc};
 
 use skald_blob::BlobStore;
 use skald_limits::{ByteSize, Limits, LimitsTable, Period, StreamRetention};
@@ -173,6 +173,6 @@ async fn limits_apply() {
     ] {
         world.executor.cluster.limits.replace(LimitsTable::new(limits));
         let (outcome, _) = unoptimized(&world, metric("count_over_time(X | logfmt [4h])")).await;
-        assert!(matches!(&outcome, Outcome::Error(error) if error.code == code.name()), "{outcome:?}");
+        assert_matches!(&outcome, Outcome::Error(error) if error.code == code.name());
     }
 }

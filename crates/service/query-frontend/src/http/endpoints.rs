@@ -87,7 +87,10 @@ impl Call {
 
     /// Returns the context for a retry with the largest series, if a Logs Drilldown query exceeded the series limit.
     fn largest_instead<T>(&self, result: &Result<T, QueryError>) -> Option<RequestContext> {
-        let error = result.as_ref().err().filter(|_| self.is_drilldown)?;
+        let error = result.as_ref().err()?;
+        if !self.is_drilldown {
+            return None;
+        }
         largest::instead(&self.request, error)
     }
 }

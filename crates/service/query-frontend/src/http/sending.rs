@@ -18,7 +18,7 @@ use crate::{error::QueryError, log_query::Export};
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The same for an export, whose client may store the lines as it goes.
-const EXPORT_WRITE_TIMEOUT: Duration = Duration::from_secs(300);
+const EXPORT_WRITE_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Time for which a client may stall a response that has been evicted. A client that reads gets the whole response.
 const EVICTED_WRITE_TIMEOUT: Duration = Duration::from_secs(1);

@@ -141,12 +141,12 @@ pub(crate) async fn read_page(
         && let Some(cursor) = page.next.take()
         && let Some(rest) = cursor.rest(range)
     {
-        match cursor.within.filter(|_| TimeSet::from(rest.times()).has(Timestamp(cursor.time_ns))) {
-            Some(within) => {
+        match cursor.within {
+            Some(within) if TimeSet::from(rest.times()).has(Timestamp(cursor.time_ns)) => {
                 let instant = RangeRequest { start_ns: cursor.time_ns, end_ns: cursor.time_ns, ..rest };
                 add_instant(dispatcher, request, &instant, expr, within, &mut page).await?;
             }
-            None => add_whole_instants(dispatcher, request, rest, expr, &mut page).await?,
+            _ => add_whole_instants(dispatcher, request, rest, expr, &mut page).await?,
         }
     }
     Ok(page)
@@ -165,7 +165,9 @@ async fn add_whole_instants(
     page.stats.merge(&stats);
     parts.retain(|part| !part.is_empty());
     // Parts do not overlap in time.
-    if let Some(last) = parts.last_mut().filter(|_| stats.entries == range.limit) {
+    if let Some(last) = parts.last_mut()
+        && stats.entries == range.limit
+    {
         let time = last.get(last.len() - 1).timestamp();
         let whole = last.iter().take_while(|entry| entry.timestamp() != time).count();
         let is_alone = whole == 0 && last.len() as u64 == range.limit;

@@ -32,7 +32,9 @@ pub(crate) async fn run_ranking(
     }
     stats.splits += tasks.len() as u64;
     let lines = run_picks(dispatcher, request, tasks, stats).await?;
-    if let Some(label) = ranking.order.label().filter(|_| lines.is_empty()) {
+    if let Some(label) = ranking.order.label()
+        && lines.is_empty()
+    {
         stats.warnings.push(format!("no line has a number, duration or size in the label {label}"));
     }
     Ok(lines)

@@ -21,7 +21,7 @@ const VERSION: u8 = 3;
 
 /// Maximum age of the results that a rewritten cache entry takes over. They hold labels and values of lines, and the
 /// tiers count an entry's age from its last write.
-pub const RESULT_REWRITE_AGE_MAX: Duration = Duration::from_secs(2 * 3600);
+pub const RESULT_REWRITE_AGE_MAX: Duration = Duration::from_hours(2);
 
 /// Cached result for consecutive steps of one split.
 #[derive(Clone, Debug, PartialEq)]

@@ -114,7 +114,10 @@ async fn try_granularity(
     };
     let (plans, distribution) = cache.dispatcher.work_on(task.query.len(), divide).await?;
     let sequences: usize = plans.iter().flatten().map(|plan| plan.sequences.len()).sum();
-    let Some(plans) = plans.filter(|_| (1..=SEQUENCES_MAX).contains(&sequences)) else { return Ok(None) };
+    let Some(plans) = plans else { return Ok(None) };
+    if !(1..=SEQUENCES_MAX).contains(&sequences) {
+        return Ok(None);
+    }
 
     let bounded = context_of_partials(request, granularity);
     let read_before = bounded.bytes_read.load(Ordering::Relaxed);

@@ -1,5 +1,7 @@
 //! Metric range queries: the results cache, and combining splits into one task.
 
+use std::assert_matches;
+
 use super::*;
 
 /// A fake querier that counts the computed steps. The value of a step is its time in seconds.
@@ -83,7 +85,7 @@ async fn a_refresh_takes_one_freshness_task_and_the_changed_steps() {
     world.take_tasks();
     assert_eq!(world.get(uri, &[]).await, first);
     assert_eq!(steps.load(Ordering::Relaxed), 2);
-    assert!(matches!(world.take_tasks()[..], [Task::Freshness(_), Task::Metric(_)]));
+    assert_matches!(world.take_tasks()[..], [Task::Freshness(_), Task::Metric(_)]);
 }
 
 #[tokio::test]

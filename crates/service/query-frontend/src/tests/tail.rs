@@ -1,5 +1,7 @@
 //! Live tails through a frontend, with a fake querier.
 
+use std::assert_matches;
+
 use axum::{
     Router,
     extract::{
@@ -120,7 +122,7 @@ async fn a_tail_is_passed_on_as_it_is() {
     querier.send(Message::Text("two".into())).await.unwrap();
     let frame = CloseFrame { code: 1011, reason: "all ingesters closed the connection".into() };
     querier.send(Message::Close(Some(frame))).await.unwrap();
-    assert!(matches!(client.next().await, Some(Ok(tungstenite::Message::Ping(p))) if &*p == b"p"));
+    assert_matches!(client.next().await, Some(Ok(tungstenite::Message::Ping(p))) if &*p == b"p");
     for line in ["one", "two"] {
         assert_eq!(client.next().await.unwrap().unwrap().to_text().unwrap(), line);
     }
@@ -163,7 +165,7 @@ async fn tails_end_on_either_side() {
     client.send(tungstenite::Message::Text("ignored".into())).await.unwrap();
     client.close(None).await.unwrap();
     while let Some(Ok(message)) = querier.recv().await {
-        assert!(matches!(message, Message::Close(_) | Message::Pong(_)), "{message:?}");
+        assert_matches!(message, Message::Close(_) | Message::Pong(_));
     }
 
     let mut client = connect(&address, "t").await.unwrap();

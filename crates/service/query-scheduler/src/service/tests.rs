@@ -1,5 +1,7 @@
 //! The scheduler through its API, with fake queriers.
 
+use std::assert_matches;
+
 use skald_wire::{
     api::{SchedulerGrpc, scheduler_server},
     pb::{scheduler_message, worker_message},
@@ -157,7 +159,7 @@ async fn tasks_of_a_vanished_querier_go_to_another_but_not_for_ever() {
         assert_eq!(querier.task().await.1, "a");
         drop(querier);
     }
-    assert!(matches!(caller.await, Err(RpcError::Unavailable(_))));
+    assert_matches!(caller.await, Err(RpcError::Unavailable(_)));
 }
 
 #[tokio::test]
@@ -251,7 +253,7 @@ async fn a_failing_querier_gets_only_probes_until_it_works() {
 async fn deadlines_end_the_wait() {
     let scheduler = scheduler();
     let hurried = pb::ExecuteRequest { timeout_ms: 1, ..request("a") };
-    assert!(matches!(scheduler.execute(hurried).await, Err(RpcError::Deadline(_))));
+    assert_matches!(scheduler.execute(hurried).await, Err(RpcError::Deadline(_)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -288,7 +290,7 @@ async fn shutdown_drains_and_rejects_new_tasks() {
     let (id, _) = querier.task().await;
     let mut stopping = Box::pin(scheduler.shutdown(Duration::from_secs(60)));
     assert!(futures::poll!(&mut stopping).is_pending());
-    assert!(matches!(scheduler.execute(request("b")).await, Err(RpcError::Unavailable(_))));
+    assert_matches!(scheduler.execute(request("b")).await, Err(RpcError::Unavailable(_)));
     querier.finish(id).await;
     assert!(caller.await.is_ok());
     stopping.await;

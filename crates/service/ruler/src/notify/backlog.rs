@@ -20,7 +20,7 @@ use super::{
 };
 
 /// Time after which an alert that still fires is posted again. It is Alertmanager's default.
-const REPEAT_INTERVAL: Duration = Duration::from_secs(4 * 3600);
+const REPEAT_INTERVAL: Duration = Duration::from_hours(4);
 
 /// Limit on the remembered events of one webhook. Further ones are posted with each resend.
 const REMEMBERED_MAX: usize = 100_000;
@@ -28,7 +28,7 @@ const REMEMBERED_MAX: usize = 100_000;
 /// Limits on the record of what was given up: the number of rules, the length of their names, and the age.
 const GIVEN_UP_MAX: usize = 20;
 const NAME_BYTES_MAX: usize = 400;
-const GIVEN_UP_KEPT: Duration = Duration::from_secs(24 * 3600);
+const GIVEN_UP_KEPT: Duration = Duration::from_hours(24);
 
 #[derive(Default)]
 pub(super) struct Backlog {

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use crate::client::ClientError;
 
 /// Firing alerts are sent again each minute, so an older attempt says nothing about them.
-const RECENT: Duration = Duration::from_secs(600);
+const RECENT: Duration = Duration::from_mins(10);
 
 /// The last delivery to one of a tenant's receivers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -46,7 +46,7 @@ const BACKOFF_MIN: Duration = Duration::from_millis(250);
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
 /// Time after which a queue that uses another ruler tries the direct way again.
-const RELAY_TIME: Duration = Duration::from_secs(60);
+const RELAY_TIME: Duration = Duration::from_mins(1);
 
 /// Kind of server at the end of a queue.
 #[derive(Clone, Copy)]

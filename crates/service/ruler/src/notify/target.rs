@@ -22,7 +22,7 @@ use super::{
 use crate::senders::Senders;
 
 /// Interval for resolving SRV records again, and the first delay after a failure.
-const LOOKUP_PERIOD: Duration = Duration::from_secs(60);
+const LOOKUP_PERIOD: Duration = Duration::from_mins(1);
 const BACKOFF_MIN: Duration = Duration::from_millis(500);
 
 /// Dropping it stops its lookups and its queues.

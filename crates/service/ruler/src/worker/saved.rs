@@ -15,7 +15,7 @@ use crate::{group::Group, shared::Shared};
 const AGE_MAX_NS: i64 = 3600 * 1_000_000_000;
 
 /// Interval for saving unchanged alerts. Well below [`AGE_MAX_NS`].
-const SAVE_PERIOD: Duration = Duration::from_secs(900);
+const SAVE_PERIOD: Duration = Duration::from_mins(15);
 
 /// Delays between attempts while the bucket fails.
 const BACKOFF_MIN: Duration = Duration::from_millis(250);

@@ -19,9 +19,9 @@ use prometheus_client::{
 use tokio::time::Instant;
 
 /// Time without use after which a subject is gone. It exceeds a day, so that a nightly job keeps its series.
-const IDLE_MAX: Duration = Duration::from_secs(25 * 3600);
+const IDLE_MAX: Duration = Duration::from_hours(25);
 /// Minimum time between two searches for gone subjects in one table.
-const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+const SWEEP_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Labels that name a subject.
 pub trait SubjectLabels: Clone + Hash + Eq {
@@ -176,7 +176,7 @@ mod tests {
     use super::*;
     use crate::{MetricRegistry, Metrics};
 
-    const DAY: Duration = Duration::from_secs(24 * 3600);
+    const DAY: Duration = Duration::from_hours(24);
 
     type Labels = [(&'static str, String); 1];
 

@@ -98,7 +98,10 @@ impl TenantSeries {
 
 impl<'a> Sample<'a> {
     fn parse(line: &'a str) -> Option<Self> {
-        let (name, rest) = line.split_once('{').filter(|_| !line.starts_with('#'))?;
+        let (name, rest) = line.split_once('{')?;
+        if line.starts_with('#') {
+            return None;
+        }
         let (mut rest, value) = rest.rsplit_once("} ")?;
         let mut labels = Vec::new();
         while let Some((label, quoted)) = rest.split_once("=\"") {

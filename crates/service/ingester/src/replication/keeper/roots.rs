@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::replication::Replication;
 
 /// Time between two reads of the root while all covered frames are folded. They notice a bucket that was put back.
-const IDLE_INTERVAL: Duration = Duration::from_secs(300);
+const IDLE_INTERVAL: Duration = Duration::from_mins(5);
 
 /// Reads the root when gossip announces a new one, and now and then in case it does not.
 pub(crate) struct Roots {

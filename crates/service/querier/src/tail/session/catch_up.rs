@@ -23,7 +23,7 @@ const LAG_NS_MAX: i64 = 120_000_000_000;
 const HOLD_BACK: Duration = Duration::from_secs(5);
 
 /// Time for which a failing catch-up is retried while live rows go on. After it, the tail ends with the reason.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(120);
+const RETRY_TIMEOUT: Duration = Duration::from_mins(2);
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(500);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(4);
 

@@ -280,7 +280,10 @@ impl Sides {
     /// Spares the second pass the values that cannot enter a list of `limit` exact ones.
     fn drop_outranked(&self, found: &mut Candidates, limit: usize) {
         let listed = found.ranked(limit);
-        let Some(last) = listed.last().filter(|_| found.has_baseline && listed.len() == limit) else { return };
+        let Some(last) = listed.last() else { return };
+        if !found.has_baseline || listed.len() != limit {
+            return;
+        }
         let is_outranked = |lines| contrast::differs_less(lines, last.lines, found.totals);
         found.unsure.retain(|(field, value)| !self.bounds(field, value).into_iter().all(is_outranked));
     }

@@ -108,7 +108,9 @@ pub(super) async fn add_values(
     text.is_partial =
         100 * counted < 99 * found.totals.selected && (text.is_partial || 10 * counted < 9 * found.totals.selected);
 
-    if let Some(([start, between, end], _)) = header.filter(|_| of_source < all_lines) {
+    if let Some(([start, between, end], _)) = header
+        && of_source < all_lines
+    {
         let [host, program] = SOURCE_LABELS;
         let regex = format!("{start}(?P<{host}>{NAME}){between}(?P<{program}>{NAME}){end}");
         let fields =

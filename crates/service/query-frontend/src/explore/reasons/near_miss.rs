@@ -34,7 +34,10 @@ pub(super) fn rewrites(log: &LogExpr) -> Vec<Rewrite> {
     let Some((at, typed)) = searches.next() else { return Vec::new() };
     let rewrite = |words: String, stages: String, cause: Option<String>| {
         let added = parse_log_selector_allow_empty(&format!("{{}} {stages}")).ok()?.stages;
-        let search = Search::parse(&words).ok().filter(|_| words != typed)?;
+        let search = Search::parse(&words).ok()?;
+        if words == typed {
+            return None;
+        }
         let mut log = log.clone();
         log.stages.splice(at..=at, (!words.is_empty()).then_some(Stage::Search(search)).into_iter().chain(added));
         let shown = if stages.is_empty() { words.clone() } else { log.to_string() };

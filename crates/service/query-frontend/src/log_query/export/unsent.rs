@@ -25,7 +25,9 @@ pub(super) struct Unsent {
 impl Unsent {
     /// Takes `parts`, which are charged to `memory`.
     pub(super) fn new(parts: Vec<LogEntries>, memory: Budget, may_be_evicted: bool) -> Self {
-        if let Some(share) = memory.share().filter(|_| !may_be_evicted) {
+        if let Some(share) = memory.share()
+            && !may_be_evicted
+        {
             share.settle();
         }
         Self { parts: parts.into(), encoded: 0, memory, next_instant: None, may_be_evicted }

@@ -1,5 +1,7 @@
 //! Whole queries in a model of frontends and of one querier, which has the default four slots. Times are milliseconds.
 
+use std::assert_matches;
+
 use pb::task_outcome::Outcome;
 
 use super::*;
@@ -267,7 +269,7 @@ async fn rules_and_started_exports_are_neither_paused_nor_rejected() {
         let exempt = Client { is_rule, has_begun, ..client("z", 10_000, 7000, Shape::Rounds) };
         let model = Model::run(1, large("#", 20, 1, Shape::Divided).chain([exempt]));
         // The query gets a quarter of the core, beside the three that have their turn.
-        assert!(matches!(model.last(), (200, ..35_000)), "{:?}", model.endings());
+        assert_matches!(model.last(), (200, ..35_000), "{:?}", model.endings());
     }
 }
 
@@ -275,7 +277,7 @@ async fn rules_and_started_exports_are_neither_paused_nor_rejected() {
 async fn queries_that_wait_for_the_bucket_take_no_turn() {
     let hanging = large("#", 5, 1, Shape::OneTask).map(|client| Client { hangs: true, ..client });
     let model = Model::run(1, hanging.chain([client("z", 1000, 20_000, Shape::Divided)]));
-    assert!(matches!(model.last(), (200, ..21_000)), "{:?}", model.endings());
+    assert_matches!(model.last(), (200, ..21_000), "{:?}", model.endings());
 }
 
 #[tokio::test]

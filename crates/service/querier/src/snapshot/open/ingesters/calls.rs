@@ -99,9 +99,9 @@ impl Call {
     /// Reports the call as it ends now.
     fn judge(&self, laggards: &Laggards) {
         let is_late = self.late_from().is_some_and(|late_from| late_from <= Instant::now());
-        match self.behind_since.filter(|_| is_late) {
-            Some(behind_since) => laggards.late(&self.member.instance, behind_since.elapsed()),
-            None => laggards.prompt(&self.member.instance),
+        match self.behind_since {
+            Some(behind_since) if is_late => laggards.late(&self.member.instance, behind_since.elapsed()),
+            _ => laggards.prompt(&self.member.instance),
         }
     }
 }
