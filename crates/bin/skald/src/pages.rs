@@ -63,6 +63,7 @@ pub(crate) fn add(process: &mut Process) {
         lifecycle: process.lifecycle.clone(),
         metrics: process.metrics.clone(),
         avoided_queriers: process.avoided_queriers.clone(),
+        flush_failure: process.flush_failure.clone(),
     });
     process.mount.grpc.add_service(process_server(observer.clone()));
     process.mount.overview = Some(Arc::new(overview::Overview { observer, of_roles: process.status_rows.clone() }));

@@ -23,6 +23,9 @@ pub(crate) type StatusRow = (&'static str, Arc<dyn Fn() -> String + Send + Sync>
 /// Lists the queriers that the scheduler avoids, each with `true` if it has failed and is not merely slow.
 pub(crate) type AvoidedQueriers = Arc<dyn Fn() -> Vec<(String, bool)> + Send + Sync>;
 
+/// Returns the last error of the ingester, if its flushes keep failing.
+pub(crate) type FlushFailure = Arc<dyn Fn() -> Option<String> + Send + Sync>;
+
 /// A process under construction: the shared resources, and the routes added by roles.
 pub struct Process {
     /// Resources shared by the roles.
@@ -46,6 +49,8 @@ pub struct Process {
     pub(crate) status_rows: Vec<StatusRow>,
     /// Set by the query scheduler.
     pub(crate) avoided_queriers: Option<AvoidedQueriers>,
+    /// Set by the ingester.
+    pub(crate) flush_failure: Option<FlushFailure>,
     roles: Vec<Role>,
 }
 
@@ -63,6 +68,7 @@ impl Process {
             trusted_time: Arc::default(),
             status_rows: Vec::new(),
             avoided_queriers: None,
+            flush_failure: None,
             roles,
         }
     }

@@ -28,6 +28,8 @@ pub struct Description {
     pub failures: Vec<(String, String)>,
     /// The files whose last change could not be loaded.
     pub rejected_files: Option<String>,
+    /// The last error of an ingester whose flushes keep failing.
+    pub flush_failure: Option<String>,
     /// The queriers that a scheduler avoids, each with `true` if it has failed and is not merely slow.
     pub avoided: Vec<(String, bool)>,
 }

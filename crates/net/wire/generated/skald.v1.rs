@@ -3750,6 +3750,9 @@ pub struct DescribeResponse {
     /// Of a query scheduler.
     #[prost(message, repeated, tag = "5")]
     pub avoided: ::prost::alloc::vec::Vec<AvoidedQuerier>,
+    /// Of an ingester whose flushes keep failing: the last error. Otherwise empty.
+    #[prost(string, tag = "6")]
+    pub flush_failure: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FailingDependency {

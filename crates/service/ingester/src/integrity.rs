@@ -13,7 +13,7 @@ use skald_wal::{Damage, Summary};
 use skald_wire::RpcError;
 use tokio::{sync::watch, time::timeout};
 
-use crate::metrics::Metrics;
+use crate::{flush_failure::FlushFailure, metrics::Metrics};
 
 /// Time that a read waits for the check. Covers the uploader's next attempt after the bucket has come back.
 const READ_WAIT: Duration = Duration::from_secs(2);
@@ -71,6 +71,7 @@ pub(crate) struct Integrity {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) clock: Clock,
     pub(crate) monotonic: MonotonicClock,
+    pub(crate) flush_failure: FlushFailure,
 }
 
 impl Integrity {
@@ -83,7 +84,7 @@ impl Integrity {
         monotonic: MonotonicClock,
     ) -> Self {
         let state = watch::Sender::new(State { check, unreported: Vec::new(), lacks_rows: false });
-        Self { state, has_replicas, lifecycler, metrics, clock, monotonic }
+        Self { state, has_replicas, lifecycler, metrics, clock, monotonic, flush_failure: FlushFailure::default() }
     }
 
     pub(crate) fn check(&self) -> Check {

@@ -32,6 +32,7 @@ mod arrivals;
 mod dedup;
 mod encoding;
 mod flush;
+mod flush_failure;
 mod flush_file;
 mod flushed;
 mod gateways;

@@ -58,6 +58,11 @@ impl Ingester {
         self.lifecycler.activate();
     }
 
+    /// The last error, if flushes have been failing for a while.
+    pub fn flush_failure(&self) -> Option<String> {
+        self.shared.integrity.flush_failure.lasting()
+    }
+
     /// Checks that the next ingester or zone may be replaced.
     ///
     /// # Errors

@@ -86,6 +86,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     process.metrics.include(registry);
     let checked = Arc::clone(&ingester);
     shared.follow_check(Dependency::WalDisk, &process.lifecycle, move || checked.disk_health());
+    let asked = Arc::clone(&ingester);
+    process.flush_failure = Some(Arc::new(move || asked.flush_failure()));
     let api: Arc<dyn IngesterApi> = ingester.clone();
     process.mount.grpc.add_service(ingester_server(Arc::clone(&api)));
     // Cannot fail: only this role sets it, and each role is added once.

@@ -11,7 +11,10 @@ use skald_wire::{RpcError, api::ProcessApi, pb};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::figures::sums_by;
-use crate::{process::AvoidedQueriers, shared::Shared};
+use crate::{
+    process::{AvoidedQueriers, FlushFailure},
+    shared::Shared,
+};
 
 /// Time for all processes to answer. Gossip tells of those that do not.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -25,6 +28,7 @@ pub(super) struct Observer {
     pub(super) lifecycle: Lifecycle,
     pub(super) metrics: Metrics,
     pub(super) avoided_queriers: Option<AvoidedQueriers>,
+    pub(super) flush_failure: Option<FlushFailure>,
 }
 
 #[async_trait]
@@ -43,6 +47,7 @@ impl ProcessApi for Observer {
             failures: failures.collect(),
             rejected_files: blocking(move || rejected(&metrics.encode())).await.ok().flatten().unwrap_or_default(),
             avoided,
+            flush_failure: self.flush_failure.as_ref().and_then(|failure| failure()).unwrap_or_default(),
         })
     }
 }
@@ -105,6 +110,7 @@ fn description(response: pb::DescribeResponse) -> Description {
         is_stopping: response.is_stopping,
         failures: response.failures.into_iter().map(|failure| (failure.name, failure.cause)).collect(),
         rejected_files: filled(response.rejected_files),
+        flush_failure: filled(response.flush_failure),
         avoided: response.avoided.into_iter().map(|querier| (querier.name, querier.has_failed)).collect(),
     }
 }

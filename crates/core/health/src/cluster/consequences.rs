@@ -53,7 +53,7 @@ impl Damage<'_> {
         }
         let cannot_flush = |row: &&Row<'_>| {
             row.member.roles.overlaps(Roles::INGESTER)
-                && row.cause(Fault::Dependency(Dependency::BucketWrites)).is_some()
+                && row.cause(Fault::Dependency(Dependency::BucketWrites)).or(row.cause(Fault::Flushes)).is_some()
         };
         if self.faulty.iter().any(cannot_flush) && !texts.contains(&PUSHES_FAIL) {
             texts.push("new lines stay in the WAL until its disk is full");

@@ -13,6 +13,8 @@ pub(super) enum Fault {
     /// Fewer ingesters than the replication factor. One that has flushed all its lines leaves no row.
     TooFewIngesters,
     CrashLoop,
+    /// Flushes fail although the probes of the bucket pass, as when the bucket is full or was emptied.
+    Flushes,
     Avoided,
     NotReady,
     RejectedFiles,
@@ -20,7 +22,7 @@ pub(super) enum Fault {
 }
 
 /// A fault can cause the later ones. A wrong clock makes S3 reject requests, which makes index gateways fail, and so on.
-pub(super) const CAUSES_FIRST: [Fault; 20] = [
+pub(super) const CAUSES_FIRST: [Fault; 21] = [
     Fault::Unreachable,
     Fault::Dependency(Clock),
     Fault::Dependency(WalDisk),
@@ -35,6 +37,7 @@ pub(super) const CAUSES_FIRST: [Fault; 20] = [
     Fault::Avoided,
     Fault::Dependency(Schedulers),
     Fault::Dependency(Frontends),
+    Fault::Flushes,
     Fault::NotReady,
     Fault::Dependency(Receivers),
     Fault::Dependency(Relay),
@@ -65,6 +68,7 @@ impl Fault {
             Self::Dependency(Relay) => "cannot relay alerts through another ruler",
             Self::Dependency(Kafka) => "cannot consume from Kafka",
             Self::Avoided => "cannot run the query scheduler's probes",
+            Self::Flushes => "cannot flush",
             Self::CrashLoop => "cannot stay running",
             Self::NotReady => "cannot become ready",
             Self::RejectedFiles => "cannot reload settings or rules",
@@ -88,7 +92,7 @@ impl Fault {
             Self::Dependency(Schedulers) => Roles::FRONTEND,
             Self::Dependency(Frontends | Receivers | Relay) => Roles::RULER,
             Self::Dependency(Kafka) => Roles::KAFKA,
-            Self::Dependency(Clock) | Self::RejectedFiles | Self::TooFewZones => Roles::default(),
+            Self::Dependency(Clock) | Self::Flushes | Self::RejectedFiles | Self::TooFewZones => Roles::default(),
         }
     }
 
@@ -103,6 +107,7 @@ impl Fault {
             Self::Dependency(Receivers) => "SkaldAlertsNotSent",
             Self::Dependency(Kafka) => "SkaldKafkaUnreachable",
             Self::Dependency(_) => "SkaldDependencyFails",
+            Self::Flushes => "SkaldIngesterFlushesFail",
             Self::Avoided => "SkaldQuerierIsAvoided",
             Self::RejectedFiles => "SkaldOverridesInvalid",
             Self::TooFewZones => "SkaldTooFewZones",

@@ -141,6 +141,13 @@ impl<'a> Row<'a> {
                 None => self.remarks.push(format!("{name} fails: {}", one_line(cause))),
             }
         }
+        // A failing bucket or WAL disk is the reason already.
+        let reasons = [Dependency::BucketReads, Dependency::BucketWrites, Dependency::WalDisk];
+        if let Some(error) = &description.flush_failure
+            && reasons.into_iter().all(|reason| self.cause(Fault::Dependency(reason)).is_none())
+        {
+            self.faults.push((Fault::Flushes, one_line(error)));
+        }
         match &description.unready {
             _ if description.is_stopping => self.readiness = Readiness::Stopping,
             Some(reason) => self.set_unready(one_line(reason), timing),

@@ -383,6 +383,17 @@ fn what_users_notice_depends_on_the_peers() {
 }
 
 #[test]
+fn failing_flushes_are_a_fault_unless_a_dependency_explains_them() {
+    let mut cluster = Cluster::new();
+    cluster.describe("ingester-1").flush_failure = Some("it is full".to_owned());
+    let verdict = cluster.status().verdict;
+    let start = "ingester-1 cannot flush (it is full), so new lines stay in the WAL until its disk is full; see ";
+    assert!(verdict.starts_with(start) && verdict.to_lowercase().contains("skaldingesterflushesfail"), "{verdict}");
+    cluster.fail(&["ingester-1"], Dependency::BucketWrites);
+    assert_eq!(cluster.status().processes[0].problems, ["cannot write to the object store (why)"]);
+}
+
+#[test]
 fn every_dependency_has_a_verdict_that_names_its_process() {
     for dependency in Dependency::ALL {
         let mut cluster = Cluster::new();
