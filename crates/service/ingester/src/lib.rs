@@ -12,6 +12,7 @@
 //!   the WAL.
 //! - `shared`: the state that these modules share. It depends on none of them.
 //! - `replication`: the frames of other owners, from their arrival until a fold or a takeover.
+//! - `flush_failure`: the error with which flushes keep failing.
 //! - `flushed`: the ingester's own objects, from their commit until a later check finds them in the bucket.
 //! - `integrity`: the volume's check and losses. `volume`: writer ids, and the volume as the catalog sees it.
 //! - `sections`: rows that are encoded for queriers before their flush. `encoding`: rows in the object format.
