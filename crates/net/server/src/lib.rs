@@ -56,7 +56,7 @@ pub use telemetry::{
     },
 };
 pub use tls::{SyslogAcceptor, SyslogTls, SyslogTlsStream, Tls};
-pub use workers::{Cancelled, JobError, Jobs, PushGuard, TimeSlice, Workers};
+pub use workers::{Cancelled, JobError, Jobs, NoPauseGuard, PushGuard, TimeSlice, Workers};
 
 /// Header in which Grafana and the ruler tag the purpose of a query: `name=value,name=value`.
 pub const QUERY_TAGS: &str = "x-query-tags";

@@ -28,7 +28,7 @@ use skald_pace::Class;
 use skald_runtime::{BlockingError, InlineBlocking, blocking_and_release, spawn_roaming};
 use tokio_util::task::AbortOnDropHandle;
 
-pub use permits::{Jobs, PushGuard};
+pub use permits::{Jobs, NoPauseGuard, PushGuard};
 use permits::{Permit, Pool};
 
 /// Length of a time slice: long compared to a thread switch, short compared to a query.
@@ -114,6 +114,11 @@ impl Workers {
     /// Even a cancelled job ends only once it is resumed.
     pub fn set_paused(&self, jobs: &Jobs, is_paused: bool) {
         self.pool.set_paused(jobs, is_paused);
+    }
+
+    /// Keeps this handle's jobs running while their task holds or awaits a lock that other tasks need.
+    pub fn prevent_pause(&self) -> NoPauseGuard {
+        self.pool.prevent_pause(&self.jobs)
     }
 
     /// Announces that a push uses a core outside the pool.

@@ -114,7 +114,9 @@ impl Flusher {
                 Ok(Step::Nothing) => Ok(()),
                 Err(error) => Err(error),
             };
-            self.integrity.flush_failure.record(done.as_ref().err().map(StepError::to_string));
+            if frozen.is_some() {
+                self.integrity.flush_failure.record(done.as_ref().err().map(StepError::to_string));
+            }
             match done {
                 Ok(()) => backoff.reset(),
                 // After a check has passed, it is the bucket that has changed, and a restore may be under way.

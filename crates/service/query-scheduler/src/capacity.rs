@@ -7,7 +7,8 @@
 //! - A few *reserved permits* for queries that have no running task, so that a small query never waits for a slot. A task
 //!   that turns out long gives its reserved permit back, and counts against the slots.
 //!
-//! A paused task holds none of these. A querier that is full pauses no task, and reports none as long.
+//! A paused task holds none of these. A querier that is full pauses no task, and there a long task keeps its tenant's part of
+//! the reserved permits. So each tenant can still start a task.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -33,6 +34,7 @@ pub(crate) struct AdmittedTask {
     permit: Option<Permit>,
     /// Whether the task waits for the bucket or for another process.
     pub(crate) is_blocked: bool,
+    is_long: bool,
     cpu_time: Duration,
 }
 
@@ -71,7 +73,8 @@ impl Capacity {
         for (number, task) in &self.tasks {
             if task.owner.class == class && (self.is_full || self.paused.binary_search(number).is_err()) {
                 computing += u32::from(!task.is_blocked && task.permit != Some(Permit::Reserved));
-                held += u32::from(task.permit == Some(permit));
+                let keeps_others_out = permit == Permit::Regular || !task.is_long;
+                held += u32::from(task.permit == Some(permit) && keeps_others_out);
                 held_by_tenant += u32::from(task.permit == Some(permit) && tenant == Some(&task.owner.tenant));
             }
         }
@@ -83,16 +86,25 @@ impl Capacity {
     }
 
     pub(crate) fn admit(&mut self, number: u64, owner: Owner, query: QueryId, permit: Permit) {
-        let task = AdmittedTask { owner, query, permit: Some(permit), is_blocked: false, cpu_time: Duration::ZERO };
+        let task = AdmittedTask {
+            owner,
+            query,
+            permit: Some(permit),
+            is_blocked: false,
+            is_long: false,
+            cpu_time: Duration::ZERO,
+        };
         self.tasks.insert(number, task);
     }
 
     /// Applies the querier's report, except for the CPU times.
     pub(crate) fn update(&mut self, states: &pb::TaskStates) {
-        self.is_full = states.is_full;
+        // A querier that reports no CPU times can pause no task either.
+        self.is_full = states.is_full || states.cpu_ns.is_empty();
         for (number, task) in &mut self.tasks {
             task.is_blocked = states.waiting.contains(number);
-            if task.permit == Some(Permit::Reserved) && states.long.contains(number) {
+            task.is_long = states.long.contains(number);
+            if task.permit == Some(Permit::Reserved) && task.is_long && !self.is_full {
                 task.permit = None;
             }
         }

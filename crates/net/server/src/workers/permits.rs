@@ -35,6 +35,8 @@ struct Counts {
     used_ns: AtomicU64,
     /// Paused jobs get no permits.
     is_paused: AtomicBool,
+    /// The number of [`NoPauseGuard`]s.
+    pause_guards: AtomicUsize,
 }
 
 impl Jobs {
@@ -64,7 +66,7 @@ impl Jobs {
     }
 
     pub(super) fn are_paused(&self) -> bool {
-        self.0.is_paused.load(Relaxed)
+        self.0.is_paused.load(Relaxed) && self.0.pause_guards.load(Relaxed) == 0
     }
 }
 
@@ -132,6 +134,12 @@ impl Pool {
         if jobs.0.is_paused.swap(is_paused, Relaxed) != is_paused {
             self.0.lock().grant();
         }
+    }
+
+    pub(super) fn prevent_pause(&self, jobs: &Jobs) -> NoPauseGuard {
+        jobs.0.pause_guards.fetch_add(1, Relaxed);
+        self.0.lock().grant();
+        NoPauseGuard(jobs.clone())
     }
 
     pub(super) fn begin_push(self: &Arc<Self>) -> PushGuard {
@@ -238,6 +246,16 @@ impl Wake for Unpark {
     }
 }
 
+/// Keeps the jobs of a task running, until it is dropped.
+#[derive(Debug)]
+pub struct NoPauseGuard(Jobs);
+
+impl Drop for NoPauseGuard {
+    fn drop(&mut self) {
+        self.0.0.pause_guards.fetch_sub(1, Relaxed);
+    }
+}
+
 /// Keeps background work off one core, until it is dropped.
 #[derive(Debug)]
 pub struct PushGuard(Arc<Pool>);
@@ -309,6 +327,11 @@ mod tests {
         assert!(!is_granted(&request) && pool.try_acquire(&paused).is_none() && !paused.are_idle());
         assert!(paused.cpu_ns() >= 1_000_000_000);
         assert!(pool.try_acquire(&other).is_some());
+        let guard = pool.prevent_pause(&paused);
+        assert!(is_granted(&request));
+        drop((request, guard));
+        let request = pool.request(&paused, false);
+        assert!(!is_granted(&request));
         pool.set_paused(&paused, false);
         assert!(is_granted(&request));
     }

@@ -34,6 +34,8 @@ impl Fetcher {
         let mut was_cached = true;
         let decode = async {
             was_cached = false;
+            // Other tasks wait for this head in the cache.
+            let _no_pause = self.workers.for_jobs(read.cost.jobs.clone()).prevent_pause();
             Box::pin(self.decode_head(&read)).await
         };
         let section = SectionId::of(read.object.name, read.entry);

@@ -18,7 +18,7 @@ const LONG_AFTER: Duration = Duration::from_secs(1);
 /// Maximum number of paused tasks, which each keep a thread, and of long tasks beyond the permits.
 const EXTRA_TASKS_MAX: usize = 128;
 
-/// Waiting, long and paused tasks make room for further ones until queries hold this fraction of the memory.
+/// Waiting and paused tasks make room for further ones until queries hold this fraction of the memory.
 const WAITING_DIVISOR: u64 = 4;
 /// Bounds of the admission permits for each CPU slot. A tenant gets half of the permits, and must be able to use all slots.
 const PERMITS_PER_SLOT_MIN: u64 = 2;
@@ -86,9 +86,10 @@ impl RunningTasks {
 
     /// Samples the tasks, and returns their states if these have changed.
     pub(super) fn sample(&mut self, memory: &Memory) -> Option<pb::TaskStates> {
-        let is_full = memory.reserved(Part::Queries) >= memory.limit() / WAITING_DIVISOR
+        let has_too_many = self.tasks.len() > self.permits as usize + EXTRA_TASKS_MAX;
+        let is_full = has_too_many
             || self.paused.len() > EXTRA_TASKS_MAX
-            || self.tasks.len() > self.permits as usize + EXTRA_TASKS_MAX;
+            || memory.reserved(Part::Queries) >= memory.limit() / WAITING_DIVISOR;
         let mut states = pb::TaskStates { is_full, ..Default::default() };
         for (&id, task) in &mut self.tasks {
             let cpu_ns = task.jobs.cpu_ns();
@@ -97,7 +98,7 @@ impl RunningTasks {
             if !is_full && task.idle_samples >= IDLE_SAMPLES {
                 states.waiting.push(id);
             }
-            if !is_full && (cpu_ns >= LONG_FROM_CPU_NS || task.started_at.elapsed() >= LONG_AFTER) {
+            if !has_too_many && (cpu_ns >= LONG_FROM_CPU_NS || task.started_at.elapsed() >= LONG_AFTER) {
                 states.long.push(id);
             }
         }
@@ -119,7 +120,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn idle_and_long_tasks_make_room_only_while_there_is_memory_for_another() {
+    async fn an_idle_task_makes_room_only_while_there_is_memory_for_another() {
         let (memory, mut tasks) = (Memory::new(1 << 30), RunningTasks::new(Workers::new(1), 2));
         tasks.insert(7, AbortHandle::new_pair().0, Jobs::default());
         let mut sample = || tasks.sample(&memory).map(|states| (states.waiting, states.long, states.is_full));
@@ -128,7 +129,7 @@ mod tests {
         assert_eq!(sample(), Some((vec![7], vec![7], false)));
         let share = memory.share(Part::Queries);
         share.force_hold(300 << 20);
-        assert_eq!(sample(), Some((vec![], vec![], true)));
+        assert_eq!(sample(), Some((vec![], vec![7], true)));
     }
 
     #[tokio::test]

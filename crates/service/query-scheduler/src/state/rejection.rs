@@ -25,7 +25,8 @@ impl State {
         };
         let query = self.queries.get_mut(&task.query).expect("a query is known while it has a task");
         if query.phase == Phase::Pausable {
-            if query.has_turn {
+            // A small query that only waits for the bucket has not been kept waiting by other queries.
+            if query.has_turn || (query.running_max > 0 && query.demand() == 0) {
                 query.phase = Phase::Admitted;
             } else {
                 query.phase = Phase::Rejected;

@@ -32,6 +32,7 @@ struct Rig {
     messages: mpsc::Receiver<pb::SchedulerMessage>,
     running: BTreeMap<u64, String>,
     now: Instant,
+    is_full: bool,
 }
 
 impl Rig {
@@ -41,7 +42,7 @@ impl Rig {
         let (sender, messages) = mpsc::channel(MESSAGES_MAX);
         let (worker, now) = (state.connect(sender, Arc::default()).unwrap(), Instant::now());
         state.ready(worker, pb::WorkerReady { slots: 2, admission_permits, ..Default::default() }, now);
-        Self { state, worker, messages, running: BTreeMap::new(), now }
+        Self { state, worker, messages, running: BTreeMap::new(), now, is_full: false }
     }
 
     fn add(&mut self, names: &str) -> String {
@@ -56,7 +57,9 @@ impl Rig {
     /// Reports the same state for all running tasks.
     fn report(&mut self, are_waiting: bool, are_long: bool) -> String {
         let all_if = |holds: bool| self.running.keys().copied().filter(|_| holds).collect();
-        let states = pb::TaskStates { waiting: all_if(are_waiting), long: all_if(are_long), ..Default::default() };
+        let cpu_ns = self.running.keys().map(|&id| (id, 0)).collect();
+        let states =
+            pb::TaskStates { waiting: all_if(are_waiting), long: all_if(are_long), cpu_ns, is_full: self.is_full };
         self.state.update(self.worker, &states, self.now);
         self.events()
     }
@@ -110,6 +113,13 @@ fn a_small_query_starts_once_the_task_with_its_tenants_reserved_permit_turns_out
     assert_eq!(rig.finish("a-small"), "a5");
     assert_eq!(rig.finish("a1"), "", "the long task has taken the slot");
     assert_eq!(rig.finish("a2"), "a4");
+}
+
+#[test]
+fn a_full_querier_starts_a_task_of_each_tenant_and_no_more() {
+    let mut rig = Rig { is_full: true, ..Rig::new(4) };
+    assert_eq!(rig.add("a1 a2 a3 a4 b1 b2 c1"), "a1 a2 a3 b1");
+    assert_eq!([(); 2].map(|()| rig.report(false, true)), ["c1", ""]);
 }
 
 #[test]

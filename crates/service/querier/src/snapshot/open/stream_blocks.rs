@@ -101,6 +101,7 @@ impl BlockLoad<'_> {
         if missing.is_empty() {
             return Ok(found);
         }
+        let _no_pause = self.attempt.workers().prevent_pause();
         let _turn = self.loading.lock().await;
         let missing = self.find(missing.into_iter().map(|(part, _)| part).collect(), kind, &mut found);
         let mut bytes = 0u64;

@@ -281,6 +281,13 @@ async fn queries_that_wait_for_the_bucket_take_no_turn() {
 }
 
 #[tokio::test]
+async fn a_query_that_only_waits_for_the_bucket_is_not_rejected() {
+    let hanging = Client { hangs: true, ..client("z", 1000, 10, Shape::OneTask) };
+    let model = Model::run(1, large("#", 3, 1, Shape::Divided).chain([hanging]));
+    assert_eq!(model.last().0, 504);
+}
+
+#[tokio::test]
 async fn an_overload_wastes_little_cpu_time() {
     for shape in SHAPES {
         let query = |number: u64| Client { timeout: 8000, ..client("a", number * 2 * TICK, 320, shape) };
