@@ -4343,7 +4343,7 @@ pub struct TaskStates {
     /// The CPU time of each task so far.
     #[prost(map = "uint64, uint64", tag = "130")]
     pub cpu_ns: ::std::collections::HashMap<u64, u64>,
-    /// The querier has no room for further tasks beside these. So it pauses none, and lists none as waiting or long.
+    /// The querier has no room for further tasks beside these. So it pauses none, and lists none as waiting.
     #[prost(bool, tag = "131")]
     pub is_full: bool,
 }
