@@ -144,7 +144,7 @@ impl Clocks {
         }
     }
 
-    /// Whether a clear majority agrees with a clock that reads `now_ms`. Unlike [`Clocks::compare`], this notices a jump
+    /// True if a clear majority agrees with a clock that reads `now_ms`. Unlike [`Clocks::compare`], this notices a jump
     /// of that clock at once, and may doubt a right clock while gossip is late.
     pub fn is_confirmed(&self, now_ms: i64, now: Duration) -> bool {
         let own_ms = now_ms.saturating_sub(millis(now));

@@ -4294,7 +4294,7 @@ pub struct QueryTicket {
     /// Random. The request ID would not do, because clients can choose it.
     #[prost(fixed64, tag = "1")]
     pub id: u64,
-    /// Whether an outcome has said so, or the response has begun. Such a query is never paused or rejected.
+    /// Exempts the query from pauses and rejection. Set after an outcome with `has_begun`, or the first page of an export.
     #[prost(bool, tag = "2")]
     pub has_begun: bool,
     /// Milliseconds after which the query is rejected if it still waits for its turn. If absent, it waits until its deadline.

@@ -1,4 +1,4 @@
-//! What users notice of faults.
+//! The consequences of faults for users.
 
 use std::{collections::BTreeSet, ptr};
 
@@ -66,7 +66,7 @@ impl Damage<'_> {
         Consequences(texts)
     }
 
-    /// What users notice if no process does the work of `role`.
+    /// The consequence if no process does the work of `role`.
     fn of_role(&self, role: Roles) -> Option<&'static str> {
         let runners = self.rows.iter().filter(|row| row.member.roles.overlaps(role));
         let is_faulty = |row: &Row<'_>| self.faulty.iter().any(|faulty| ptr::eq(*faulty, row));
@@ -91,7 +91,7 @@ impl Damage<'_> {
         })
     }
 
-    /// What users notice if more ingesters or zones fail than replication tolerates.
+    /// The consequence if more ingesters or zones fail than replication tolerates.
     fn of_ingesters(&self) -> Option<&'static str> {
         let ring = self.ring;
         let exceeds_tolerance = |is_lost: &dyn Fn(&Row<'_>) -> bool| {

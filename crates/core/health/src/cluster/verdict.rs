@@ -19,10 +19,10 @@ const NAMED_MAX: usize = 3;
 /// A fault that the cluster has.
 struct Finding<'a> {
     fault: Fault,
-    /// What fails, and in which processes.
+    /// The fault, with the names of its processes.
     text: String,
     affected: Vec<&'a Row<'a>>,
-    /// What users would notice if all other processes were healthy.
+    /// The consequences if all other processes were healthy.
     own: Consequences,
 }
 

@@ -30,7 +30,7 @@ pub(super) struct State {
     /// Lines in pushes that the target rejected. The target may have stored some of these lines.
     pub(super) refused_lines: u64,
     pub(super) changed_lines: u64,
-    /// Whether the source has warned that a response may lack lines.
+    /// True after a warning of the source that a response may lack lines.
     pub(super) has_gaps: bool,
 }
 
