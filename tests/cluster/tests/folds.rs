@@ -1,6 +1,6 @@
 //! A querier's cache while a compactor folds, deletes and merges the lines beneath it.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use skald_testkit::{Cluster, Line, Topology, load::now, until};
 
@@ -16,20 +16,13 @@ async fn post(cluster: &Cluster, path: &str) -> Result<String> {
     Ok(request.send().await?.error_for_status()?.text().await?)
 }
 
-/// Returns the value of a series, which is 0 before its first use.
-async fn metric(cluster: &Cluster, series: &str) -> Result<f64> {
-    let text = cluster.http()?.get(cluster.processes()[0].http_url() + "/metrics").send().await?.text().await?;
-    let value = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
-    value.map_or(Ok(0.0), |value| value.parse().context("not a number"))
-}
-
 /// Checks that the tenant has exactly `lines`, and returns the bytes that this took from the bucket.
 async fn read(cluster: &Cluster, lines: &[Line], start: i64) -> Result<f64> {
     const FETCHED: &str = r#"loki_querier_fetched_bytes_total{tier="bucket"}"#;
-    let before = metric(cluster, FETCHED).await?;
+    let before = cluster.processes()[0].metric(FETCHED).await?;
     let found = cluster.client("t")?.page(r#"{app="shop"}"#, start, start + 600 * SECOND, 5000, "forward").await?;
     ensure!(found == lines, "{} lines instead of {}", found.len(), lines.len());
-    Ok(metric(cluster, FETCHED).await? - before)
+    Ok(cluster.processes()[0].metric(FETCHED).await? - before)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -52,8 +45,8 @@ async fn adopted_sections_stay_cached_and_rewritten_ones_are_read_anew() -> Resu
         ensure!(cluster.client("t")?.push(&[("app", "shop")], &lines[first..], 20).await?, "not acknowledged");
         post(&cluster, "/flush").await?;
         until("the lines are flushed", async || {
-            let frozen = metric(&cluster, "skald_ingester_frozen_memtables").await?;
-            Ok(frozen + metric(&cluster, "skald_ingester_memtable_bytes").await? == 0.0)
+            let frozen = cluster.processes()[0].metric("skald_ingester_frozen_memtables").await?;
+            Ok(frozen + cluster.processes()[0].metric("skald_ingester_memtable_bytes").await? == 0.0)
         })
         .await
     };
@@ -62,7 +55,7 @@ async fn adopted_sections_stay_cached_and_rewritten_ones_are_read_anew() -> Resu
     let cold = read(&cluster, &lines, start).await?;
 
     post(&cluster, "/compactor/run").await?;
-    ensure!(metric(&cluster, "skald_compactor_adopted_rows_total").await? == lines.len() as f64);
+    ensure!(cluster.processes()[0].metric("skald_compactor_adopted_rows_total").await? == lines.len() as f64);
     let mut warm = 0.0;
     until("a query reads the indexes of the pack", async || {
         warm = read(&cluster, &lines, start).await?;
@@ -90,7 +83,7 @@ async fn adopted_sections_stay_cached_and_rewritten_ones_are_read_anew() -> Resu
     })
     .await?;
     ensure!(
-        metric(&cluster, "loki_querier_tasks_redone_total").await? == 0.0,
+        cluster.processes()[0].metric("loki_querier_tasks_redone_total").await? == 0.0,
         "the cache had bytes of another section"
     );
     Ok(())

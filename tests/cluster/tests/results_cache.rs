@@ -31,7 +31,12 @@ async fn cached_results_equal_computed_ones() -> Result<()> {
     for minute in 0..10 {
         dashboard.push("a", minute * 60 * SECOND).await?;
     }
-    // A replica may still be receiving the last push, which invalidates its step once more.
+    // A push is acknowledged by two replicas, and the third replica's copy invalidates the line's step once more.
+    for name in dashboard.cluster.names(Service::Ingester) {
+        let ingester = dashboard.cluster.process(&name)?;
+        let has_all = async || Ok(ingester.metric("skald_ingester_rows_received_total").await? >= 10.0);
+        skald_testkit::until("every replica has every line", has_all).await?;
+    }
     skald_testkit::until("unflushed lines are served from the cache", async || Ok(dashboard.lines_read().await? == 0))
         .await?;
     dashboard.push("a", 90 * SECOND).await?;

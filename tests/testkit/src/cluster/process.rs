@@ -169,6 +169,13 @@ impl Process {
         bail!("{} is not ready after {timeout:?}: {last}\n{}", self.name, self.log_end())
     }
 
+    /// Returns the value of a `series` of this process's metrics, which is 0 before its first use.
+    pub async fn metric(&self, series: &str) -> Result<f64> {
+        let text = self.access.http()?.build()?.get(self.http_url() + "/metrics").send().await?.text().await?;
+        let value = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
+        value.map_or(Ok(0.0), |value| value.parse().context("not a number"))
+    }
+
     /// Waits until this process's ring page shows the ingester or index gateway `id` in `state`. A ready process is
     /// usable only after gossip has announced it. While an ingester counts as missing because it lost its log, its
     /// state is `ACTIVE (lost its log)`.
