@@ -48,7 +48,7 @@ fn is_relative(text: &str) -> bool {
     let Some(rest) = text.strip_prefix("now") else { return false };
     let shifts = rest.strip_suffix(UNITS).and_then(|rest| rest.strip_suffix('/')).unwrap_or(rest);
     shifts.split_inclusive(UNITS).all(|shift| {
-        let number = shift.strip_prefix(['+', '-']).and_then(|shift| shift.strip_suffix(UNITS));
+        let number = shift.strip_circumfix(['+', '-'], UNITS);
         number.is_some_and(|number| !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit()))
     })
 }

@@ -36,7 +36,7 @@ pub(super) fn is_host_and_port(text: &str) -> bool {
         Some((host, port)) if port.parse().is_ok_and(|port: u16| port > 0) => host,
         _ => text,
     };
-    match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
+    match host.strip_circumfix('[', ']') {
         Some(ip) => ip.parse::<std::net::Ipv6Addr>().is_ok(),
         None => !host.is_empty() && host.bytes().all(|b| b.is_ascii_alphanumeric() || b"-._".contains(&b)),
     }

@@ -173,7 +173,7 @@ fn is_link_local(ip: IpAddr) -> bool {
 
 /// Parses an IP address. An IPv6 address may be in brackets, as in URLs.
 fn parse(key: &str, text: &str) -> Result<IpAddr, String> {
-    let bare = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
+    let bare = text.strip_circumfix('[', ']').unwrap_or(text);
     match bare {
         "localhost" => Ok(Ipv4Addr::LOCALHOST.into()),
         bare => bare.parse().map_err(|_| format!("{key} '{text}' is not an IP address")),
