@@ -107,11 +107,12 @@ impl Clocks {
         timing: &Timing,
         now: Duration,
     ) -> Result<(), ClockFault> {
-        // A process whose clock jumps ahead takes all others for crashed, and forgets them. That must not cost them their votes.
+        // A process whose clock jumps ahead takes all others for crashed, and forgets them. That must not cost them their votes,
+        // even if the process has just started and finds their reports for the first time.
         let may_run = |report: &Instance| report.state == State::Active || report.forgotten;
         self.peers.retain(|id, _| rings.get(HEALTH_RING, id).is_some_and(|record| may_run(&record.instance)));
         let reports = rings.records(HEALTH_RING).map(|record| &record.instance);
-        for report in reports.filter(|it| it.state == State::Active && it.incarnation != Some(own)) {
+        for report in reports.filter(|it| may_run(it) && it.incarnation != Some(own)) {
             let written_ms = signed(report.heartbeat_ms);
             let Some(peer) = self.peers.get_mut(&report.id) else {
                 self.peers.insert(report.id.clone(), Peer { written_ms, heard_at: now, samples: VecDeque::new() });

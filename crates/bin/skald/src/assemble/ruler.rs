@@ -62,6 +62,9 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     process.lifecycle.add_drain_step("ruler", move || async move { ruler.shutdown().await });
     // The ruler leaves the ring before it stops, so that others take over its groups meanwhile.
     let member = LifecyclerConfig { login: Some(token.hash), health, ..shared.member(RULER_RING) };
+    // The first evaluations follow at once, and must end no alert if the clock is wrong.
+    shared.gossip.joined(member.join_wait).await;
+    shared.monitor.compare_clocks(&shared.gossip.snapshot(), shared.identity.incarnation, shared.gossip.now_ms());
     shared.join_as(member, &process.lifecycle).await?;
     process.lifecycle.add_drain_step("checkpoint of rules", move || async move { leaving.prepare_hand_over().await });
     Ok(())

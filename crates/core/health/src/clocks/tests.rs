@@ -108,6 +108,20 @@ fn a_peer_that_another_has_forgotten_keeps_its_vote() {
 }
 
 #[test]
+fn a_process_that_starts_with_a_fast_clock_and_forgets_its_peers_is_not_confirmed() {
+    for peers in 1..6 {
+        let mut observer = Observer { error: 720, ..Observer::default() };
+        for peer in 0..peers {
+            observer.receive(peer, 0, State::Active);
+            observer.rings.forget(HEALTH_RING, &peer.to_string(), observer.now().0 as u64);
+        }
+        assert_eq!(observer.compare(), Ok(()), "one report is no proof");
+        let (now_ms, now) = observer.now();
+        assert!(!observer.clocks.is_confirmed(now_ms, now), "{peers} peers");
+    }
+}
+
+#[test]
 fn the_old_reports_of_crashed_processes_say_nothing() {
     let mut observer = Observer::default();
     (0..5).for_each(|peer| observer.receive(peer, -500, State::Active));
