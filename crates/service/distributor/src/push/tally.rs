@@ -90,7 +90,7 @@ impl Tally {
         for stream in streams {
             rows.push((stream.refusal(reason), Amount::of_lines(stream.lines, stream.line_bytes)));
             total.entries += stream.lines;
-            total.bytes += stream.bytes;
+            total.bytes += stream.line_bytes;
         }
         self.fail(RejectionEvent { rows, total: Some(total) });
     }

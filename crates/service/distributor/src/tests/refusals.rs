@@ -6,7 +6,7 @@ use prometheus_client::{encoding::text::encode, registry::Registry};
 use skald_model::{Labels, TenantId};
 use skald_usage::{RefusalReport, Selection};
 
-use super::{Behaviour, NOW, World, body, limits, push, push_to, stored_rows, stream_body};
+use super::{Behaviour, NOW, World, assert_metrics, body, limits, push, push_to, stored_rows, stream_body};
 use crate::Distributor;
 
 /// Returns the sorted rows of the tenant, with those of expired lines.
@@ -157,8 +157,9 @@ fn discarded(registry: &Registry) -> Vec<(String, u64)> {
 async fn the_metric_counts_the_lines_of_the_record_in_every_protocol() {
     let line = "x".repeat(100);
     let documents = format!("{{\"message\":\"{line}\"}}\n").repeat(2);
+    let entries = [NOW, NOW + 1].map(|time| format!(r#"["{time}", "{line}", {{"user": "bob"}}]"#)).join(",");
     let bodies = [
-        ("/loki/api/v1/push", stream_body("app=a", NOW, &[&line, &line])),
+        ("/loki/api/v1/push", format!(r#"{{"streams": [{{"stream": {{"app": "a"}}, "values": [{entries}]}}]}}"#)),
         ("/elasticsearch/logs/_bulk", documents.lines().flat_map(|it| ["{\"create\":{}}\n", it, "\n"]).collect()),
         ("/insert/jsonline", documents),
     ];
@@ -176,6 +177,11 @@ async fn the_metric_counts_the_lines_of_the_record_in_every_protocol() {
             assert_eq!(discarded(&registry), [(reason.to_owned(), 2)], "{path}");
             let rows = recorded(&distributor);
             assert!(rows.len() == 1 && rows[0].contains(reason) && rows[0].contains(" 2 lines"), "{path} {rows:?}");
+            let bytes = rows[0].rsplit(' ').nth(1).unwrap();
+            assert_metrics(
+                &registry,
+                &[&format!(r#"loki_discarded_bytes_total{{reason="{reason}",tenant="t"}} {bytes}"#)],
+            );
         }
     }
 }
