@@ -38,6 +38,9 @@ const TIME_SLICE: Duration = Duration::from_millis(20);
 /// takes one time slice without a permit.
 const PAUSE_MAX: Duration = Duration::from_millis(250);
 
+/// Length of that time slice while the job's task is paused. With whole slices, a dozen paused jobs would fill a core.
+const PAUSED_TIME_SLICE: Duration = Duration::from_millis(2);
+
 /// Work without its types, so that tokio's task implementation is not compiled again for each caller.
 type BoxedWork = Box<dyn FnOnce(&TimeSlice) -> Box<dyn Any + Send> + Send>;
 
@@ -110,7 +113,7 @@ impl Workers {
         Self { jobs, ..self.clone() }
     }
 
-    /// Pauses or resumes the jobs of a task. A running job pauses at the end of its time slice, and keeps its thread.
+    /// Pauses or resumes the jobs of a task. A running job pauses within its time slice, and keeps its thread.
     /// Even a cancelled job ends only once it is resumed.
     pub fn set_paused(&self, jobs: &Jobs, is_paused: bool) {
         self.pool.set_paused(jobs, is_paused);
@@ -267,7 +270,8 @@ impl Host for TimeSlice {
     }
 
     fn proceed(&self) -> bool {
-        let is_used_up = self.resumed_at.get().elapsed() >= TIME_SLICE;
+        let length = if self.workers.jobs.are_paused() { PAUSED_TIME_SLICE } else { TIME_SLICE };
+        let is_used_up = self.resumed_at.get().elapsed() >= length;
         // A simulation runs jobs on its runtime's thread, which must not block.
         if is_used_up && !self.cancelled.load(Relaxed) && !InlineBlocking::is_entered() {
             self.yield_permit(self.workers.jobs.caller().class == Class::Background, PAUSE_MAX);
