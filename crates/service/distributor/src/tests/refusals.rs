@@ -157,9 +157,9 @@ fn discarded(registry: &Registry) -> Vec<(String, u64)> {
 async fn the_metric_counts_the_lines_of_the_record_in_every_protocol() {
     let line = "x".repeat(100);
     let documents = format!("{{\"message\":\"{line}\"}}\n").repeat(2);
-    let entries = [NOW, NOW + 1].map(|time| format!(r#"["{time}", "{line}", {{"user": "bob"}}]"#)).join(",");
+    let with_metadata = format!("{line}|user=bob");
     let bodies = [
-        ("/loki/api/v1/push", format!(r#"{{"streams": [{{"stream": {{"app": "a"}}, "values": [{entries}]}}]}}"#)),
+        ("/loki/api/v1/push", stream_body("app=a", NOW, &[&with_metadata, &with_metadata])),
         ("/elasticsearch/logs/_bulk", documents.lines().flat_map(|it| ["{\"create\":{}}\n", it, "\n"]).collect()),
         ("/insert/jsonline", documents),
     ];
