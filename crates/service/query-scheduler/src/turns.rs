@@ -56,7 +56,8 @@ pub(crate) fn assign(queries: &mut Queries, slots: u32, now: Instant) {
 /// Sorts the large queries by round robin between tenants and between the users of each, and a user's queries by age.
 /// For example, `a1 a2 a3 b1` becomes `a1 b1 a2 a3`. The other queries follow, because they can run on their allowances.
 fn sort_round_robin(line: &mut [&mut Query], now: Instant) {
-    line.sort_unstable_by_key(|query| (!query.is_large, query.number));
+    // An older query that turns out large later must not pause a half-finished one, whose work a rejection would waste.
+    line.sort_unstable_by_key(|query| (!query.is_large, !query.has_turn, query.number));
     for level in 0..2 {
         let mut rounds = HashMap::<u64, u32>::new();
         for query in &mut *line {
