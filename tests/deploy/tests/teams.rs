@@ -18,11 +18,11 @@ pub(crate) fn values() -> Result<String> {
     Ok(example(GUIDE, "Map namespaces to tenants")? + &example(GUIDE, "Add single sign-on")?)
 }
 
-fn render_guide(arguments: &[&str]) -> Result<Vec<Object>> {
+pub(crate) fn render_guide(arguments: &[&str]) -> Result<Vec<Object>> {
     render_with(&values()?, &[&["-f", "deploy/helm/skald/values-replicated.yaml"], arguments].concat())
 }
 
-fn file(all: &[Object], map: &str, name: &str) -> Result<Value> {
+pub(crate) fn file(all: &[Object], map: &str, name: &str) -> Result<Value> {
     Ok(yaml_serde::from_str(find(all, "ConfigMap", map)?.text(&format!("/data/{name}")))?)
 }
 
@@ -112,11 +112,12 @@ fn wrong_tenants_are_refused() -> Result<()> {
 
 #[test]
 fn each_tenant_has_a_data_source() -> Result<()> {
-    let more = "collector.tenants.platform={logs},collector.tenants.a!={a},dataSource.config.isDefault=true";
-    let provisioned = file(&render_guide(&["--set", more])?, "skald-data-source", "skald.yaml")?;
+    let more = "collector.tenants.platform={logs},collector.tenants.a!={a},collector.tenants.all={b}";
+    let more = format!("{more},dataSource.config.isDefault=true");
+    let provisioned = file(&render_guide(&["--set", &more])?, "skald-data-source", "skald.yaml")?;
     let sources = provisioned["datasources"].as_array().context("no data sources")?;
     let tenants = Vec::from_iter(sources.iter().map(|source| &source["secureJsonData"]["httpHeaderValue1"]));
-    ensure!(tenants == ["platform", "a!", "mail", "search", "shop"], "{tenants:?}");
+    ensure!(tenants == ["platform", "a!", "all", "mail", "search", "shop", "*"], "{tenants:?}");
     let valid_uid = Regex::new("^[-_A-Za-z0-9]{1,40}$")?;
     for (number, source) in sources.iter().enumerate() {
         ensure!(source["jsonData"]["oauthPassThru"] == true && source["secureJsonData"]["tlsCACert"].is_string());

@@ -78,6 +78,10 @@ ruler:
     query_frontend:
       address: {{ include "skald.fullname" .root }}-query-frontend.{{ .root.Release.Namespace }}.svc:3100
 {{- end }}
+{{- if include "skald.allTenantsUid" .root }}
+querier:
+  multi_tenant_wildcard_enabled: true
+{{- end }}
 query_range:
   align_queries_with_step: true
   cache_results: true

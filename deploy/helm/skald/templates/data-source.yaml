@@ -32,6 +32,9 @@
 {{- $own := dict "name" (printf "%s %s" (title $full) $tenant) "uid" $uid "secureJsonData" (dict "httpHeaderValue1" $tenant) }}
 {{- $sources = append $sources (mergeOverwrite (omit (deepCopy $source) "isDefault") $own) }}
 {{- end }}
+{{- if include "skald.allTenantsUid" . }}
+{{- $sources = append $sources (include "skald.allTenantsSource" (dict "root" . "source" $source) | fromYaml) }}
+{{- end }}
 ---
 apiVersion: v1
 kind: ConfigMap
