@@ -26,11 +26,17 @@ services:
       interval: 10s
       retries: 3
 
+  alloy:
+    volumes:
+      - ./closed/config.alloy:/etc/alloy/config.alloy:ro
+      - ./secrets/ca.crt:/run/skald/ca.crt:ro
+      # Overwrite this file to rotate the token. The mount would not follow a renamed one.
+      - ./secrets/agent.token:/run/skald/agent.token:ro
+
   promtail:
     volumes:
       - ./closed/promtail.yaml:/etc/promtail/config.yaml:ro
       - ./secrets/ca.crt:/run/skald/ca.crt:ro
-      # Overwrite this file to rotate the token. The mount would not follow a renamed one.
       - ./secrets/agent.token:/run/skald/agent.token:ro
 
   fluent-bit:

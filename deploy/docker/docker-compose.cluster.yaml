@@ -112,19 +112,13 @@ services:
     extends: {file: docker-compose.yaml, service: generator}
 
   alloy:
-    image: docker.io/grafana/alloy:v1.22.0
-    command: [run, --disable-reporting, --storage.path=/var/lib/alloy/data, /etc/alloy/config.alloy]
-    volumes:
-      - ./config.alloy:/etc/alloy/config.alloy:ro
-      - logs:/logs:ro
-    depends_on: [skald, generator]
+    extends: {file: docker-compose.yaml, service: alloy}
 
   fluent-bit:
     extends: {file: docker-compose.yaml, service: fluent-bit}
 
   promtail:
     extends: {file: docker-compose.yaml, service: promtail}
-    profiles: [promtail]
 
   prometheus:
     extends: {file: docker-compose.yaml, service: prometheus}

@@ -29,21 +29,32 @@ services:
       minio: {condition: service_healthy}
       redis: {condition: service_healthy}
 
-  # MinIO, unless an environment file such as seaweedfs.env names another S3 server.
+  # SeaweedFS, unless S3_IMAGE names another S3 server. Do not rename the service: the write-ahead log records its address.
   minio:
-    image: ${S3_IMAGE:-quay.io/minio/minio:RELEASE.2025-04-22T22-12-26Z}
-    # MinIO treats each directory as a bucket.
-    entrypoint: [sh, -c, "${S3_COMMAND:-mkdir -p /data/skald && exec minio server --console-address :9001 /data}"]
+    image: ${S3_IMAGE:-docker.io/chrislusf/seaweedfs:4.18}
+    entrypoint: [sh, /s3-server.sh]
     environment:
+      BUCKET: skald
+      S3_COMMAND: ${S3_COMMAND:-}
+      IMAGE_SETTING: S3_IMAGE
+      COMMAND_SETTING: S3_COMMAND
+      NEXT_STEP: See docs/docker-compose.md#keep-minio.
       MINIO_ROOT_USER: skald
       MINIO_ROOT_PASSWORD: skald-development
       AWS_ACCESS_KEY_ID: skald
       AWS_SECRET_ACCESS_KEY: skald-development
-    ports: ["127.0.0.1:9001:9001"]
+    ports: ["127.0.0.1:9001:9001"] # MinIO's console
     volumes:
+      - ../helm/skald/files/s3-server.sh:/s3-server.sh:ro
       - minio-data:/data
     healthcheck:
-      test: [CMD, sh, -c, "${S3_CHECK:-mc ready local}"]
+      test:
+        - CMD
+        - sh
+        - -c
+        - >-
+          ${S3_CHECK:-if command -v weed; then wget -q -O /dev/null http://127.0.0.1:9000/healthz &&
+          echo s3.bucket.list | weed shell | grep -qw skald; else mc ready local; fi}
       interval: 5s
       retries: 12
 
@@ -62,8 +73,18 @@ services:
     volumes:
       - logs:/logs
 
+  alloy:
+    image: docker.io/grafana/alloy:v1.23.0
+    command: [run, --disable-reporting, --storage.path=/var/lib/alloy/data, /etc/alloy/config.alloy]
+    volumes:
+      - ./config.alloy:/etc/alloy/config.alloy:ro
+      - logs:/logs:ro
+    depends_on: [skald, generator]
+
+  # Promtail is no longer maintained, so it runs only if a command names it.
   promtail:
     image: docker.io/grafana/promtail:3.6.11
+    profiles: [promtail]
     command: [-config.file=/etc/promtail/config.yaml]
     volumes:
       - ./promtail.yaml:/etc/promtail/config.yaml:ro
@@ -71,7 +92,7 @@ services:
     depends_on: [skald, generator]
 
   fluent-bit:
-    image: docker.io/fluent/fluent-bit:5.1.1
+    image: docker.io/fluent/fluent-bit:5.2.2
     command: [--config=/fluent-bit/etc/skald.yaml]
     volumes:
       - ./fluent-bit.yaml:/fluent-bit/etc/skald.yaml:ro
@@ -85,7 +106,7 @@ services:
       - ../helm/skald/files/rules.yaml:/etc/prometheus/rules.yaml:ro
 
   grafana:
-    image: docker.io/grafana/grafana:13.3.1
+    image: docker.io/grafana/grafana:13.4.1
     environment:
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Admin

@@ -1,4 +1,4 @@
-# The configuration of docker-compose.yaml: one process with every role, objects in MinIO, caches in Redis.
+# The configuration of docker-compose.yaml: one process with every role, objects in an S3 server, caches in Redis.
 auth_enabled: false
 
 server:

@@ -1,7 +1,7 @@
 # Values for Alloy, to send the logs of all pods in place of the Fluent Bit of docs/minikube.md.
 #
 #   helm repo add grafana https://grafana.github.io/helm-charts
-#   helm install alloy grafana/alloy -f deploy/minikube/alloy.yaml
+#   helm install alloy grafana/alloy --version 1.17.0 -f deploy/minikube/alloy.yaml
 controller: {type: deployment}   # one pod reads all logs through the Kubernetes API
 alloy:
   configMap:

@@ -1,5 +1,5 @@
-# A single node without high availability: three ingesters, one of every other component, MinIO and Redis.
-# A new installation needs an image of MinIO, which docs/minikube.md builds.
+# A single node without high availability: three ingesters, one of every other component, an S3 server and Redis.
+# The S3 server is SeaweedFS, unless `minio.image` names MinIO, as in docs/minikube.md.
 authEnabled: false
 minio: {enabled: true, volume: {size: 5Gi}}
 redis: {enabled: true}

@@ -132,8 +132,8 @@ rbac:
   # flushes and leaves the ring automatically.
   create: true
 
-# -- Security context of every pod, including nginx, MinIO, Redis and `helm test`. Set a key to `null` to omit it. The
-# default satisfies the Pod Security level `restricted`.
+# -- Security context of every pod, including nginx, the S3 server, Redis and `helm test`. Set a key to `null` to omit
+# it. The default satisfies the Pod Security level `restricted`.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 10001
@@ -149,7 +149,8 @@ openshift:
 
 # -- Defaults for every component, which its own block below can override. Its `extraEnv`, `extraEnvFrom`,
 # `extraVolumes` and `extraVolumeMounts` are added to these, and replace only entries with the same name, source or mount
-# path. Other lists are replaced as a whole. Only node placement also applies to nginx, MinIO, Redis and `helm test`.
+# path. Other lists are replaced as a whole. Only node placement also applies to nginx, the S3 server, Redis and
+# `helm test`.
 defaults:
   replicas: 2
   # -- Flags appended to the chart's own, such as `-server.log_level=debug`.
@@ -302,13 +303,14 @@ collector:
 
 dataSource:
   # -- Provisions Grafana data sources of type Loki for `collector.tenant` and each of `collector.tenants`, as a
-  # ConfigMap that Grafana's sidecar loads.
+  # ConfigMap that Grafana's sidecar loads. With single sign-on (`config.auth.jwt`, and `jsonData.oauthPassThru` in
+  # `dataSource.config`), one more reads all tenants that the signed-in person may read. See docs/teams.md.
   enabled: false
   labels: {grafana_datasource: "1"}
   # -- UID of the Tempo data source to which trace IDs link. If empty, there are no such links.
   tempoUid: tempo
   # -- Settings that are merged over each data source, for example to add credentials. `name`, `uid` and `isDefault`
-  # apply only to the one for `collector.tenant`.
+  # apply only to the one for `collector.tenant`. The one for all tenants gets no credentials and no further headers.
   config: {}
 
 gateway:
@@ -390,8 +392,8 @@ syslog:
   externalTrafficPolicy: Local
 
 networkPolicy:
-  # -- Creates NetworkPolicies that let only this release's pods reach its gRPC and gossip ports, MinIO and Redis.
-  # Egress is not restricted.
+  # -- Creates NetworkPolicies that let only this release's pods reach its gRPC and gossip ports, the S3 server and
+  # Redis. Egress is not restricted. SeaweedFS always has such a policy.
   enabled: false
   # -- Peers that may reach the gateway, as under `from` in a NetworkPolicy. If empty, everyone may.
   gatewayFrom: []
@@ -421,11 +423,11 @@ test:
 minio:
   # -- Deploys the S3 server, and uses it instead of `storage.sharedVolume`.
   enabled: false
-  # -- Image of any S3 server that has a shell. Quay refuses anonymous pulls of this default, so build
-  # `deploy/minikube/minio`, or use `values-seaweedfs.yaml`.
-  image: quay.io/minio/minio:RELEASE.2025-04-22T22-12-26Z
+  # -- Image of SeaweedFS, MinIO, or any other S3 server that has a shell. Neither of the first two starts on the
+  # other's volume, so an installation on MinIO must name its image here.
+  image: docker.io/chrislusf/seaweedfs:4.18
   # -- Shell command that serves `$BUCKET` from `/data` on port 9000, for the keys `$AWS_ACCESS_KEY_ID` and
-  # `$AWS_SECRET_ACCESS_KEY`. If empty, the chart starts MinIO.
+  # `$AWS_SECRET_ACCESS_KEY`. If empty, the chart starts the image's SeaweedFS or MinIO.
   command: ""
   volume: {size: 10Gi, storageClass: ""}
   resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}

@@ -1,12 +1,12 @@
 //! The chart with `closed.enabled` and the closed Compose file, using secrets from `deploy/secrets.sh`.
 
-use std::{fs, path::Path, process::Command, time::Duration};
+use std::{fs, net::Ipv4Addr, path::Path, process::Command, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use reqwest::{Method, Url};
 use serde_json::{Value, json};
 use skald_deploy_tests::{
-    chart::{find, render},
+    chart::{Object, find, render},
     read, root, tools,
 };
 use skald_testkit::{Access, Binaries, Client, Line, cluster::own_address, load::now};
@@ -30,6 +30,17 @@ pub(crate) fn secrets(folder: &Path, names: &[&str]) -> Result<()> {
 pub(crate) fn with_secrets(config: &str, folder: &Path) -> String {
     let here = format!("{}/", folder.display());
     config.replace("/etc/skald-tls/", &here).replace("/etc/skald-users/", &here)
+}
+
+/// Starts the single process of `all` in `folder`, whose subfolder `secrets` has the [`secrets`].
+pub(crate) fn start(all: &[Object], folder: &Path, address: Ipv4Addr) -> Result<tokio::process::Child> {
+    let config = with_secrets(find(all, "ConfigMap", "skald")?.text("/data/config.yaml"), &folder.join("secrets"));
+    fs::write(folder.join("config.yaml"), config)?;
+    let mut skald = tokio::process::Command::new(Binaries::locate()?.all_in_one());
+    skald.current_dir(folder).env("POD_IP", address.to_string()).kill_on_drop(true);
+    skald.args(["-config.file=config.yaml", "-config.expand-env", "-common.path_prefix=data", "-runtime_config.file="]);
+    skald.args(["-ingester.wal.disk_full_threshold=1", "-server.log_level=error"]);
+    Ok(skald.arg(format!("-server.http_listen_address={address}")).spawn()?)
 }
 
 /// In each step, processes, gateway and monitor use only protocols that the pods of the previous step accept. Only the
@@ -85,13 +96,7 @@ async fn the_closed_chart_runs_and_follows_a_new_certificate() -> Result<()> {
     let names = ["skald.logs.svc", &address.to_string(), &front.to_string()].map(str::to_owned);
     let names = names.each_ref().map(String::as_str);
     secrets(&here, &names)?;
-    let config = with_secrets(find(&all, "ConfigMap", "skald")?.text("/data/config.yaml"), &here);
-    fs::write(folder.path().join("config.yaml"), config)?;
-    let mut skald = tokio::process::Command::new(Binaries::locate()?.all_in_one());
-    skald.current_dir(folder.path()).env("POD_IP", address.to_string()).kill_on_drop(true);
-    skald.args(["-config.file=config.yaml", "-config.expand-env", "-common.path_prefix=data", "-runtime_config.file="]);
-    skald.args(["-ingester.wal.disk_full_threshold=1", "-server.log_level=error"]);
-    let _skald = skald.arg(format!("-server.http_listen_address={address}")).spawn()?;
+    let _skald = start(&all, folder.path(), address)?;
     let access = |user: &str| Access {
         ca_file: Some(here.join("ca.crt")),
         token: fs::read_to_string(here.join(format!("{user}.token"))).ok(),
@@ -190,7 +195,10 @@ fn the_closed_compose_file_has_its_secrets() -> Result<()> {
             match source.strip_prefix("./secrets/") {
                 Some(file) => ensure!(folder.path().join(file).is_file(), "{name}: no {source}"),
                 None => {
-                    output_text += &yaml(source)?.to_string();
+                    // Alloy's file is not YAML.
+                    let is_yaml = Path::new(source).extension().is_some_and(|extension| extension == "yaml");
+                    output_text +=
+                        &if is_yaml { yaml(source)?.to_string() } else { read(&format!("deploy/docker/{source}"))? };
                     let mounts = texts(&open["services"][name]["volumes"]);
                     ensure!(mounts.iter().any(|mount| mount.contains(target)), "{name}: {source} replaces nothing");
                 }

@@ -24,6 +24,8 @@ struct Compose {
 struct Service {
     image: String,
     build: Option<Build>,
+    #[serde(default)]
+    profiles: Vec<String>,
     entrypoint: Option<Vec<String>>,
     #[serde(default)]
     command: Vec<String>,
@@ -124,8 +126,15 @@ fn the_compose_file_is_consistent() -> Result<()> {
     ensure!(skald.security_opt == ["no-new-privileges:true"] && skald.stop_grace_period.is_some());
     ensure!(skald.restart.is_some() && skald.entrypoint.is_none() && skald.ports == ["127.0.0.1:3100:3100"]);
     let minio = &compose.services["minio"];
-    ensure!(minio.entrypoint.as_ref().is_some_and(|words| words.iter().any(|word| word.contains("/data/skald"))));
-    for (ours, theirs) in [("S3_ACCESS_KEY", "MINIO_ROOT_USER"), ("S3_SECRET_KEY", "MINIO_ROOT_PASSWORD")] {
+    ensure!(yaml("skald.yaml")?["storage_config"]["s3"]["bucketnames"] == minio.environment["BUCKET"]);
+    let optional = compose.services.iter().filter(|(_, service)| !service.profiles.is_empty());
+    ensure!(optional.map(|(name, _)| name).eq(["promtail"]), "only Promtail, which has ended, waits to be named");
+    for (ours, theirs) in [
+        ("S3_ACCESS_KEY", "MINIO_ROOT_USER"),
+        ("S3_SECRET_KEY", "MINIO_ROOT_PASSWORD"),
+        ("S3_ACCESS_KEY", "AWS_ACCESS_KEY_ID"),
+        ("S3_SECRET_KEY", "AWS_SECRET_ACCESS_KEY"),
+    ] {
         ensure!(skald.environment[ours] == minio.environment[theirs], "{ours} is not {theirs}");
     }
     ensure!(skald.command.contains(&"-config.file=/etc/skald/config.yaml".to_owned()), "{:?}", skald.command);

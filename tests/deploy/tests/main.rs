@@ -19,11 +19,14 @@
 //! - `sources`: Services, Ingress and network policies for OTLP over gRPC, syslog and Kafka.
 //! - `sizes`: the limits, zones and resource requests of the production sizes.
 //! - `store`: the shared volume, and the S3 servers that replace it.
+//! - `s3_server`: that server never starts on another server's volume.
 //! - `teams`: tenants by namespace, their data sources and limits, and the routes for operators.
+//! - `all_tenants`: the data source for all tenants that a person may read.
 //! - `upgrade`: changes to an existing cluster that the chart rejects.
 
 mod admission;
 mod agents;
+mod all_tenants;
 mod closed;
 mod commands;
 mod consistency;
@@ -41,6 +44,7 @@ mod references;
 mod render;
 mod routes;
 mod running;
+mod s3_server;
 mod sizes;
 mod sources;
 mod store;

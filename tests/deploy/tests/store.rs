@@ -47,17 +47,19 @@ fn all_pods_see_one_directory() -> Result<()> {
 
 #[test]
 fn an_s3_server_is_one_value_away() -> Result<()> {
-    for (arguments, image, program) in [
-        (&["-f", "deploy/helm/skald/values-minikube.yaml"][..], "/minio:", "exec minio "),
-        (&["-f", TRIAL, "--set", "minio.enabled=true"], "/minio:", "exec minio "),
-        (&["-f", TRIAL, "-f", "deploy/helm/skald/values-seaweedfs.yaml"], "/seaweedfs:", "exec weed "),
+    let (minikube, guide) = ("deploy/helm/skald/values-minikube.yaml", "deploy/minikube/skald.yaml");
+    for (arguments, image) in [
+        (&["-f", minikube][..], "/seaweedfs:"),
+        (&["-f", minikube, "-f", guide], "skald-minio:"),
+        (&["-f", minikube, "-f", guide, "-f", "deploy/helm/skald/values-seaweedfs.yaml"], "/seaweedfs:"),
+        (&["-f", TRIAL, "--set", "minio.enabled=true"], "/seaweedfs:"),
+        (&["-f", TRIAL, "-f", "deploy/helm/skald/values-seaweedfs.yaml"], "/seaweedfs:"),
     ] {
         let all = render(arguments)?;
         let storage = &config(&all)?["storage_config"];
         ensure!(storage["backend"] == "s3" && storage["s3"]["endpoint"] == "http://skald-minio:9000", "{storage}");
         let server = find(&all, "StatefulSet", "skald-minio")?;
         ensure!(server.text("/spec/template/spec/containers/0/image").contains(image), "{arguments:?}");
-        ensure!(server.text("/spec/template/spec/containers/0/command/2").contains(program), "{arguments:?}");
         ensure!(
             all.iter().all(|object| !object.0.to_string().contains("skald-store")),
             "{arguments:?} shares a volume"

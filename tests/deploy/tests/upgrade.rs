@@ -136,6 +136,36 @@ async fn an_installation_keeps_its_store() -> Result<()> {
     Ok(())
 }
 
+/// Neither server reads the other's files. One that is not ready, as after a failed pull, may be replaced.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_running_s3_server_keeps_its_kind() -> Result<()> {
+    let (minio, seaweedfs) = ("quay.io/minio/minio:1", "docker.io/chrislusf/seaweedfs:1");
+    for (running, ready, values, advice) in [
+        (minio, 1, "", Some(minio)),
+        (minio, 0, "", None),
+        (minio, 1, "minio.image=skald-minio:2", None),
+        (seaweedfs, 1, "", None),
+        (seaweedfs, 1, "minio.image=skald-minio:2", Some(seaweedfs)),
+        ("mirror.example/all/minio/minio:1", 1, "global.imageRegistry=mirror.example/all", Some("minio/minio:1")),
+    ] {
+        let mut set = set("skald-minio", "skald", "minio", 1);
+        set["spec"]["template"] = json!({"spec": {"containers": [{"image": running}]}});
+        set["status"] = json!({"readyReplicas": ready});
+        let server = api(json!([set])).await?;
+        let upgraded = move || {
+            let store = "minio.enabled=true,minio.volume.size=1Gi";
+            render_text(&["--dry-run=server", "--kube-apiserver", &server, "--set", store, "--set", values])
+        };
+        let error = skald_runtime::blocking(upgraded).await?.err().map(|error| error.to_string());
+        let is_right = match (&error, advice) {
+            (Some(error), Some(image)) => error.contains(&format!("add --set minio.image={image}")),
+            (error, advice) => error.is_none() && advice.is_none(),
+        };
+        ensure!(is_right, "{running} with {values}: {error:?}");
+    }
+    Ok(())
+}
+
 /// If a revision drops `replicas`, Kubernetes scales to one pod until the autoscaler acts. If it keeps the line, a
 /// rollback with Helm 4 conflicts with the autoscaler.
 #[tokio::test(flavor = "multi_thread")]

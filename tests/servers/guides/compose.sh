@@ -120,8 +120,8 @@ scenario_compose_s3() {
 }
 
 scenario_compose_single() {
-  follow docker-compose 'docker-compose.yaml --env-file'
-  export COMPOSE_FILE=deploy/docker/docker-compose.yaml COMPOSE_ENV_FILES=deploy/docker/seaweedfs.env
+  follow docker-compose 'docker-compose.yaml up'
+  export COMPOSE_FILE=deploy/docker/docker-compose.yaml
   prometheus_scrapes 1
   keeps_lines_in_s3 skald
 }
@@ -129,7 +129,6 @@ scenario_compose_single() {
 scenario_compose_closed() {
   follow docker-compose 'docker-compose.closed.yaml'
   export COMPOSE_FILE=deploy/docker/docker-compose.yaml:deploy/docker/docker-compose.closed.yaml
-  export COMPOSE_ENV_FILES=deploy/docker/seaweedfs.env
   local secrets=deploy/docker/secrets
   local client=(skaldctl --addr https://localhost:3100 --ca-cert "$secrets/ca.crt" --bearer-token-file)
   echo closed | "${client[@]}" "$secrets/agent.token" push --labels app=closed

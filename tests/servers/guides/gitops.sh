@@ -51,7 +51,7 @@ scenario_chart_gitops() {
   rule_fires
   stop_load
   verify_in_job
-  kubectl delete all,persistentvolumeclaims,configmaps,secrets,serviceaccounts,roles,rolebindings,poddisruptionbudgets \
+  kubectl delete all,persistentvolumeclaims,configmaps,secrets,serviceaccounts,roles,rolebindings,poddisruptionbudgets,networkpolicies \
     -l app.kubernetes.io/instance=skald
 }
 

@@ -223,6 +223,7 @@ build_third_party() {
   new_root
   add_shell
   install -D /dev/null "$ROOT/www/api/health"
+  install -D /dev/null "$ROOT/www/healthz"
   import "$(image_of_chart "$THIRD_PARTY/grafana")" 'ENTRYPOINT ["sh", "-c", "trap exit TERM; httpd -f -p 3000 -h /www & wait"]'
 }
 

@@ -68,3 +68,25 @@ refuse another store. It queries the cluster, so it has no effect in `helm templ
 {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{/* The S3 server that an image's name suggests: `SeaweedFS`, `MinIO`, or nothing. */}}
+{{- define "skald.s3Server" -}}
+{{- if contains "seaweedfs" (base .) }}SeaweedFS{{ else if contains "minio" (base .) }}MinIO{{ end -}}
+{{- end -}}
+
+{{/*
+Rejects an upgrade that replaces a running MinIO by SeaweedFS, or the reverse, before the store goes down. It queries the
+cluster, so after `helm template` only files/s3-server.sh refuses. A server that is not ready may be the mistake to repair.
+*/}}
+{{- define "skald.s3ServerStays" -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-minio" (include "skald.fullname" .)) -}}
+{{- if dig "status" "readyReplicas" 0 $set -}}
+{{- $image := (first $set.spec.template.spec.containers).image -}}
+{{- with (.Values.global).imageRegistry }}{{ $image = trimPrefix (printf "%s/" (trimSuffix "/" .)) $image }}{{ end -}}
+{{- $old := include "skald.s3Server" $image -}}
+{{- $new := include "skald.s3Server" .Values.minio.image -}}
+{{- if and $old $new (ne $old $new) -}}
+{{- fail (printf "%s keeps its lines in %s, whose files %s cannot read: to keep %s, add --set minio.image=%s" $set.metadata.name $old $new $old $image) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

@@ -1,6 +1,7 @@
 {{- /* An object store and a Redis for development: one pod each, nothing replicated. */}}
 {{- $name := printf "%s-minio" (include "skald.fullname" .) }}
 {{- if .Values.minio.enabled }}
+{{- include "skald.s3ServerStays" . }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -23,9 +24,11 @@ spec:
       containers:
         - name: minio
           image: {{ include "skald.mirrored" (dict "root" . "image" .Values.minio.image) }}
-          {{- /* MinIO treats each directory as a bucket. */}}
-          {{- $minio := `mkdir -p "/data/$BUCKET" && exec minio server --certs-dir /tmp/certs /data` }}
-          command: [sh, -c, {{ .Values.minio.command | default $minio | toJson }}]
+          command:
+            - sh
+            - -c
+            - |
+              {{- .Files.Get "files/s3-server.sh" | trim | nindent 14 }}
           env:
             - {name: BUCKET, value: {{ .Values.storage.s3.bucket | quote }}}
             {{- range $variable := list "MINIO_ROOT_USER" "AWS_ACCESS_KEY_ID" }}
@@ -36,6 +39,11 @@ spec:
             - name: {{ $variable }}
               valueFrom: {secretKeyRef: {name: {{ include "skald.secretName" $ }}, key: S3_SECRET_KEY}}
             {{- end }}
+            {{- /* After the keys, because Kubernetes expands `$(NAME)` only for earlier variables. */}}
+            - {name: S3_COMMAND, value: {{ .Values.minio.command | default "" | toJson }}}
+            - {name: IMAGE_SETTING, value: minio.image}
+            - {name: COMMAND_SETTING, value: minio.command}
+            - {name: NEXT_STEP, value: "Then delete the pod {{ $name }}-0, because Kubernetes replaces no pod that is not ready."}
           ports:
             - {name: s3, containerPort: 9000}
           # S3 servers have no health path in common.

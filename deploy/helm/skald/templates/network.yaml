@@ -3,13 +3,15 @@ NetworkPolicies. The first admits the release's own pods everywhere, which also 
 open the ports for clients.
 */}}
 {{- $policy := .Values.networkPolicy | default dict }}
+{{- $root := . }}
+{{- $release := include "skald.selector" (dict "root" . "component" "") | fromYaml }}
+{{- $ownPods := list (dict "podSelector" (dict "matchLabels" $release)) }}
+{{- $rules := dict }}
 {{- if $policy.enabled }}
 {{- if and (include "skald.gatewayHasLogin" .) (not $policy.httpFrom) }}
 {{- fail "gateway.basicAuthSecret needs networkPolicy.httpFrom, or any pod can bypass the login and call the components as any tenant: list the peers that may, such as Prometheus in [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]" }}
 {{- end }}
-{{- $root := . }}
-{{- $release := include "skald.selector" (dict "root" . "component" "") | fromYaml }}
-{{- $rules := dict "" (list (dict "from" (list (dict "podSelector" (dict "matchLabels" $release))))) }}
+{{- $_ := set $rules "" (list (dict "from" $ownPods)) }}
 {{- range include "skald.components" . | fromYaml }}
 {{- $pod := dict "root" $root "component" . }}
 {{- $http := list (dict "port" "http-metrics") }}
@@ -23,6 +25,10 @@ open the ports for clients.
 {{- $_ := set $rules .role $own }}
 {{- end }}
 {{- if .Values.gateway.enabled }}{{ $_ := set $rules "gateway" (list (dict "from" $policy.gatewayFrom)) }}{{ end }}
+{{- else if and .Values.minio.enabled (eq (include "skald.s3Server" .Values.minio.image) "SeaweedFS") }}
+{{- /* SeaweedFS also listens on a gRPC port without a login, which no flag closes. */}}
+{{- $_ := set $rules "minio" (list (dict "from" $ownPods "ports" (list (dict "port" "s3")))) }}
+{{- end }}
 {{- range $role, $ingress := $rules }}
 ---
 apiVersion: networking.k8s.io/v1
@@ -40,5 +46,4 @@ spec:
     {{- range $ingress }}
     - {{ toJson (ternary (omit . "from") . (empty .from)) }}
     {{- end }}
-{{- end }}
 {{- end }}
