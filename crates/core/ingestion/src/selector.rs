@@ -28,8 +28,7 @@ enum FieldTest {
 
 impl Selector {
     pub(crate) fn compile(query: &str) -> Result<Self, String> {
-        let mut log = parse_stored(query).map_err(|error| error.to_string())?;
-        log.anchor_patterns();
+        let log = parse_stored(query).map_err(|error| error.to_string())?;
         let mut selector = Self { matchers: log.matchers, ..Self::default() };
         for stage in log.stages {
             match stage {

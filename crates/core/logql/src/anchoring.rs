@@ -1,7 +1,6 @@
-//! The meaning of `|>` and `!>` in delete requests and ingestion rules.
+//! Patterns of `|>` and `!>` that begin with text.
 //!
-//! In a query, the leading text of a pattern may occur anywhere in the line. Where a filter destroys lines, that text
-//! must begin the line: requests are stored for good, and every version must find the same lines for them.
+//! That text must begin the line. Loki up to 3.7.11 finds it anywhere, so its delete requests are imported [`widened`].
 
 use std::collections::HashSet;
 
@@ -16,17 +15,8 @@ use crate::{
 const GAP: &str = "<_>";
 
 impl LogExpr {
-    /// Makes the leading text of each pattern match only at the start of a line.
-    pub fn anchor_patterns(&mut self) {
-        for text in pattern_filters(&mut self.stages).flat_map(|filter| &mut filter.alternatives) {
-            if let LineFilterText::Text(pattern) = text {
-                *text = LineFilterText::Anchored(std::mem::take(pattern));
-            }
-        }
-    }
-
-    /// Adds `<_>a<_>` beside each pattern `a<_>` that lacks it, so that the query selects the same lines whether it is
-    /// anchored or not. Returns whether it has added any.
+    /// Adds `<_>a<_>` beside each pattern `a<_>` that lacks it, so that the query finds the leading text anywhere.
+    /// Returns whether it has added any.
     fn widen_patterns(&mut self) -> bool {
         // `!> a or b` is parsed as `!> a !> b`.
         let same_line = |a: &Stage, b: &Stage| !a.changes_line() && !b.changes_line();
@@ -47,7 +37,7 @@ impl LogExpr {
     }
 }
 
-/// Returns the text of a query that, once anchored, selects what `query` selects as a query. An invalid one is unchanged.
+/// Returns the text of a query that finds the leading text of the patterns in `query` anywhere. An invalid one is unchanged.
 pub fn widened(query: &str) -> String {
     let Ok(mut log) = parse_stored(query) else { return query.to_owned() };
     if log.widen_patterns() { log.to_string() } else { query.to_owned() }
@@ -62,16 +52,21 @@ fn pattern_filters(stages: &mut [Stage]) -> impl Iterator<Item = &mut LineFilter
     })
 }
 
-fn patterns(filter: &LineFilter) -> impl Iterator<Item = &str> {
+pub(crate) fn patterns(filter: &LineFilter) -> impl Iterator<Item = &str> {
     filter.alternatives.iter().filter_map(|text| match text {
         LineFilterText::Text(pattern) => Some(pattern.as_str()),
-        LineFilterText::Ip(_) | LineFilterText::Anchored(_) => None,
+        LineFilterText::Ip(_) => None,
     })
+}
+
+/// Returns whether `pattern` begins with text, and not with `<_>`.
+pub fn begins_with_text(pattern: &str) -> bool {
+    tokens(pattern).is_ok_and(|tokens| matches!(tokens.first(), Some(PatternToken::Literal(_))))
 }
 
 /// Returns `pattern` behind a gap, if it begins with text.
 fn with_leading_gap(pattern: &str) -> Option<String> {
-    matches!(tokens(pattern).ok()?.first()?, PatternToken::Literal(_)).then(|| [GAP, pattern].concat())
+    begins_with_text(pattern).then(|| [GAP, pattern].concat())
 }
 
 #[cfg(test)]
@@ -79,33 +74,16 @@ mod tests {
     use proptest::{prelude::*, test_runner::RngSeed};
 
     use super::*;
-    use crate::stage::LineFilterExec;
+    use crate::stage::PatternFilter;
 
-    fn passes(query: &str, is_anchored: bool, line: &str) -> bool {
+    /// Returns whether `line` passes, if each pattern may match from any of the first `starts` bytes on.
+    fn passes(query: &str, starts: usize, line: &str) -> bool {
+        let matches = |pattern: &str| {
+            let filter = PatternFilter::compile(pattern).unwrap();
+            (0..starts).any(|start| filter.matches(&line.as_bytes()[start..]))
+        };
         let mut log = parse_stored(query).unwrap();
-        if is_anchored {
-            log.anchor_patterns();
-        }
-        pattern_filters(&mut log.stages).all(|filter| LineFilterExec::compile(filter).unwrap().matches(line.as_bytes()))
-    }
-
-    #[test]
-    fn an_anchored_pattern_begins_the_line() {
-        for (stage, line, anywhere, anchored) in [
-            (r#"|> "a<_>""#, "ab", true, true),
-            (r#"|> "a<_>""#, "xab", true, false),
-            (r#"|> "a""#, "xa", true, false),
-            (r#"|> "a<_>c""#, "xabc", true, false),
-            (r#"|> "<_>a""#, "xa", true, true),
-            (r#"!> "a<_>""#, "xab", false, true),
-        ] {
-            let query = format!("{{}} {stage}");
-            assert_eq!(
-                [false, true].map(|is_anchored| passes(&query, is_anchored, line)),
-                [anywhere, anchored],
-                "{stage} {line}"
-            );
-        }
+        pattern_filters(&mut log.stages).all(|filter| patterns(filter).any(matches) != filter.op.is_negative())
     }
 
     #[test]
@@ -127,12 +105,12 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 1000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn a_widened_query_keeps_its_lines_when_it_is_anchored(
+        fn a_widened_query_finds_leading_text_anywhere(
             stages in r#"( [|!]> "(<_>)?[ab]{1,2}(<_>[ab])?(<_>)?"( or "[ab](<_>)?")?){1,2}"#,
             line in "[ab]{0,6}",
         ) {
             let query = format!("{{}}{stages}");
-            prop_assert_eq!(passes(&widened(&query), true, &line), passes(&query, false, &line));
+            prop_assert_eq!(passes(&widened(&query), 1, &line), passes(&query, line.len() + 1, &line));
         }
     }
 }

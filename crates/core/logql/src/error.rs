@@ -14,8 +14,7 @@ pub enum QueryError {
     /// A sample of a metric query carries an error label.
     #[error(
         "pipeline error: '{kind}' for series: '{series}'.\n\
-         Use a label filter to intentionally skip this error. (e.g | __error__!=\"{kind}\").\n\
-         To skip all potential errors you can match empty errors.(e.g __error__=\"\")\n\
+         To skip lines with errors, add | __error__=\"\" after the stage that fails.\n\
          The label filter can also be specified after unwrap. (e.g | unwrap latency | __error__=\"\" )\n"
     )]
     Pipeline {

@@ -150,7 +150,7 @@ fn asks(stage: &Stage) -> bool {
     tests(stage).into_iter().any(LabelFilter::demands_error)
 }
 
-fn tests_addresses(stage: &Stage) -> bool {
+pub(crate) fn tests_addresses(stage: &Stage) -> bool {
     tests(stage).into_iter().any(|test| matches!(test, LabelFilter::Ip { .. }))
 }
 
@@ -179,13 +179,7 @@ fn is_no_error(test: &LabelFilter) -> bool {
 
 /// Returns the single comparisons of a label filter.
 fn tests(stage: &Stage) -> Vec<&LabelFilter> {
-    fn of(filter: &LabelFilter) -> Vec<&LabelFilter> {
-        match filter {
-            LabelFilter::And(parts) | LabelFilter::Or(parts) => parts.iter().flat_map(of).collect(),
-            test => vec![test],
-        }
-    }
-    if let Stage::LabelFilter(filter) = stage { of(filter) } else { Vec::new() }
+    if let Stage::LabelFilter(filter) = stage { filter.comparisons() } else { Vec::new() }
 }
 
 /// Calls `change` with each single comparison in the label filters of `stages`.

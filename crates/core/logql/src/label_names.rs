@@ -5,6 +5,7 @@
 //!    `pod_extracted`.
 //! 3. A parsed label is renamed in the same cases, and also if its row shows metadata under that name. It is renamed
 //!    only once, and hides any metadata that has the new name.
+//! 4. A label that `drop`, `keep` or a renaming `label_format` has removed frees its name for later parsers.
 //!
 //! Pipelines apply the rules forwards. Whatever skips data needs them backwards, to find the keys behind a label that a
 //! query uses. Both directions are here, so that they cannot drift apart.
@@ -15,6 +16,16 @@ use std::borrow::Cow;
 pub const ERROR_NAME: &str = "__error__";
 /// The label with the message of a stage's error.
 pub const ERROR_DETAILS_NAME: &str = "__error_details__";
+
+/// The values of [`ERROR_NAME`].
+pub(crate) mod error_kinds {
+    pub(crate) const JSON: &str = "JSONParserErr";
+    pub(crate) const LOGFMT: &str = "LogfmtParserErr";
+    pub(crate) const LABEL_FILTER: &str = "LabelFilterErr";
+    pub(crate) const TEMPLATE: &str = "TemplateFormatErr";
+    pub(crate) const UNWRAP: &str = "SampleExtractionErr";
+    pub(crate) const ALL: [&str; 5] = [JSON, LOGFMT, LABEL_FILTER, TEMPLATE, UNWRAP];
+}
 
 /// Suffix appended to a name that is already taken.
 const SUFFIX: &str = "_extracted";

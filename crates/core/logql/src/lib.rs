@@ -11,12 +11,13 @@
 //! 3. `ip`: the addresses of `ip()`. `required`: the literals that a line must contain to match a filter.
 //! 4. `stage`: the compiled stages, one file each, working on a `row`. [`PatternFilter`] is the `|>` filter on its own,
 //!    and [`LineTest`] any line filter.
-//! 5. [`parse()`] and its variants: parsing plus validation of the stages. [`anchoring`] has the meaning of `|>` where
-//!    it destroys lines, and `failed_lines` says which lines with errors a delete request removes.
+//! 5. [`parse()`] and its variants: parsing plus validation of the stages. [`anchoring`] widens the patterns of older
+//!    Lokis, and `failed_lines` says which lines with errors a delete request removes.
 //!    [`PlainSearch`] turns plain words into a query with a `search` stage.
 //!    [`inner`] replaces inner queries with their values. [`nameable()`] lets a query test any label or field.
 //!    `metadata` turns matchers on structured metadata into filters.
 //! 6. `analysis`: facts about a query that storage can prune with, such as [`LineConditions`].
+//!    `upgrade`: the queries whose meaning has changed since the last release.
 //! 7. [`Pipeline`]: runs the stages over a batch of rows.
 //!
 //! The crate `skald-logql-engine` evaluates whole queries. The modules that are hidden from this documentation are public
@@ -86,6 +87,7 @@ pub mod row;
 #[doc(hidden)]
 pub mod stage;
 pub mod syntax;
+mod upgrade;
 
 pub use analysis::{
     LineConditions, filters_of, grouped_labels, only_values, reads_clock, required_numbers, required_values,
@@ -112,6 +114,7 @@ pub use syntax::{
     ast::{Expr, LogExpr, MetricExpr},
     format_value, pretty,
 };
+pub use upgrade::CHANGED_QUERIES_VERSION;
 
 /// Version of the meaning of queries. Raise it when a query gets another result, so that no cache mixes the two.
-pub const SEMANTICS_VERSION: u32 = 12;
+pub const SEMANTICS_VERSION: u32 = 13;

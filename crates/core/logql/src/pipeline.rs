@@ -40,6 +40,14 @@ impl Pipeline {
         Ok(Self { program, needs_metadata })
     }
 
+    /// Names labels as a delete request does: a removed stream label keeps its name taken. So after `| drop zone | logfmt`,
+    /// the line's field is `zone_extracted`. Requests are stored for good, and every version must find the same lines.
+    #[must_use]
+    pub fn keeping_removed_names(mut self) -> Self {
+        self.program.keep_removed_names();
+        self
+    }
+
     /// Removes the hints, for comparison in tests.
     #[cfg(test)]
     pub(crate) fn without_hints(mut self) -> Self {

@@ -25,8 +25,7 @@ pub fn found_by(filter: &LineFilter) -> LineCondition {
                 LineCondition::all(text.split(REPLACEMENT).map(|part| LineCondition::literal(part.as_bytes())))
             }
             (LineFilterOp::Regex | LineFilterOp::NotRegex, LineFilterText::Text(pattern)) => regex_condition(pattern),
-            (LineFilterOp::Pattern | LineFilterOp::NotPattern, LineFilterText::Text(pattern))
-            | (_, LineFilterText::Anchored(pattern)) => {
+            (LineFilterOp::Pattern | LineFilterOp::NotPattern, LineFilterText::Text(pattern)) => {
                 LineCondition::all(pattern::literals(pattern).into_iter().map(LineCondition::literal))
             }
         }

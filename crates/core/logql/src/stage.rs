@@ -164,8 +164,6 @@ pub(crate) fn compile(
     let mut needed = if optimizations.are_on() { needed } else { Needed::All };
     let mut out = Vec::with_capacity(log.stages.len());
     let mut bytes = 0;
-    // A stream label renames the fields of later parsers, even after `keep` has removed it.
-    let (mut renaming, mut is_parsed_later) = (Needed::none(), false);
     for stage in log.stages.iter().rev() {
         let text = stage.to_string();
         // Each parser has its own list of the needed labels.
@@ -182,15 +180,10 @@ pub(crate) fn compile(
             let labels = extracts_needed(stage).then(|| needed.texts(names)).flatten();
             out.push((exec, Step { text, kind: StepKind::Row { labels } }));
         }
-        is_parsed_later |= is_parser || matches!(stage, Stage::Json(_) | Stage::Fields(_) | Stage::Unpack);
-        if is_parsed_later && matches!(stage, Stage::Keep(_)) {
-            renaming.add_labels_of(&needed);
-        }
         if optimizations.are_on() {
             needed.before(stage, names)?;
         }
     }
-    needed.add_labels_of(&renaming);
     out.reverse();
     Ok((out, needed))
 }

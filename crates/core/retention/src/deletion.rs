@@ -57,8 +57,8 @@ pub struct Deletion {
 }
 
 impl Deletion {
-    /// Compiles a deletion of the rows of `query` in `from..=through`. Its patterns are
-    /// [anchored](skald_logql::anchoring), and rows with an error [pass `ip()`](LogExpr::let_errors_pass_addresses).
+    /// Compiles a deletion of the rows of `query` in `from..=through`. Removed labels
+    /// [keep their names](Pipeline::keeping_removed_names), and rows with an error [pass `ip()`](LogExpr::let_errors_pass_addresses).
     ///
     /// # Errors
     /// When the query is invalid.
@@ -68,7 +68,6 @@ impl Deletion {
             Ok(Err(error)) if error.message.contains(TOO_LARGE) => (Vec::new(), Some(Err(TOO_LARGE_LIMIT))),
             Ok(log) => {
                 let mut log = log?;
-                log.anchor_patterns();
                 log.let_errors_pass_addresses();
                 let pipeline = if log.stages.is_empty() { None } else { Some(compile(&log, through)?) };
                 if matches!(pipeline, Some(Ok(_))) {
@@ -90,6 +89,20 @@ impl Deletion {
             exceeded_limit: None,
             marked: 0,
         })
+    }
+
+    /// Returns the request as Loki 4.0 reads it, where a removed label frees its name, or `None` if that changes nothing.
+    ///
+    /// # Errors
+    /// When the query is invalid.
+    pub fn freeing_removed_names(&self) -> Result<Option<Self>, DeletionError> {
+        let log = LogExpr { matchers: self.matchers.clone(), stages: self.stages.clone() };
+        if !log.parses_after_removal() {
+            return Ok(None);
+        }
+        let pipeline = Some(Ok(Pipeline::compile(&log, self.through)?));
+        // A screen keeps removed names, so it must not see these stages.
+        Ok(Some(Self { matchers: log.matchers, stages: Vec::new(), pipeline, exceeded_limit: None, ..*self }))
     }
 
     /// Covers the rows on which a template reaches its limit, instead of failing.
@@ -251,7 +264,7 @@ fn ranges_among(range: Range<usize>, candidates: Option<&[u32]>) -> impl Iterato
 }
 
 fn compile(log: &LogExpr, now: Timestamp) -> Result<Result<Pipeline, TooCostly>, QueryError> {
-    match limited(cost::COMPILING, || Pipeline::compile(log, now)) {
+    match limited(cost::COMPILING, || Pipeline::compile(log, now).map(Pipeline::keeping_removed_names)) {
         Ok(Err(error)) if error.to_string().contains(TOO_LARGE) => Ok(Err(TOO_LARGE_LIMIT)),
         Ok(compiled) => compiled.map(Ok),
         Err(limit) => Ok(Err(limit)),
@@ -266,7 +279,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stored_pattern_begins_the_line_and_a_new_one_may_not() {
+    fn a_pattern_begins_the_line_unless_it_is_widened() {
         let mut rows = RowsBuilder::new();
         for line in ["card 1", "my card 2", "other"] {
             rows.push(&Labels::from_pairs([("app", "a")]), Timestamp(1), 0, line.as_bytes(), []);
@@ -307,6 +320,32 @@ mod tests {
             let mut deletion = Deletion::new(&format!("{{}} {stages}"), Timestamp(0), Timestamp(9)).unwrap();
             deletion.mark(&rows, None, &mut hidden).unwrap();
             assert_eq!(hidden, expect, "{stages}");
+        }
+    }
+
+    #[test]
+    fn a_removed_label_still_renames_a_field() {
+        let mut rows = RowsBuilder::new();
+        for line in ["zone=b", "zone=c"] {
+            rows.push(&Labels::from_pairs([("zone", "a")]), Timestamp(1), 0, line.as_bytes(), []);
+        }
+        let rows = rows.finish();
+        for removal in ["drop zone", "drop zone=`a`", "keep app", "label_format old=zone"] {
+            // The rows that a request covers, and those that it covers in Loki 4.0.
+            for (filter, expect) in
+                [("zone_extracted!=`b`", [[false, true], [true, true]]), ("zone=`b`", [[false, false], [true, false]])]
+            {
+                let query = format!("{{}} | {removal} | logfmt | {filter}");
+                let mut hidden = [[false; 2]; 2];
+                let mut deletion = Deletion::new(&query, Timestamp(0), Timestamp(9)).unwrap();
+                deletion.mark(&rows, None, &mut hidden[0]).unwrap();
+                deletion.freeing_removed_names().unwrap().unwrap().mark(&rows, None, &mut hidden[1]).unwrap();
+                assert_eq!(hidden, expect, "{query}");
+                assert!(crate::parse_request(&query).unwrap_err().contains("removes a label"), "{query}");
+            }
+        }
+        for stages in ["| logfmt | drop zone", "| json | drop __error__ | logfmt", "| label_format zone=`x` | logfmt"] {
+            assert_eq!(crate::parse_request(&format!("{{a=`b`}} {stages}")).err(), None, "{stages}");
         }
     }
 

@@ -1,6 +1,9 @@
 //! The queries that a new delete request may have, and the text that is stored for them.
 
-use skald_logql::{LogExpr, anchoring, parse_allow_empty, parse_stored, syntax::ast::Stage};
+use skald_logql::{LogExpr, parse_allow_empty, parse_stored, syntax::ast::Stage};
+
+const PARSER_AFTER_REMOVAL: &str = "a delete request cannot have a parser after a drop, keep or label_format that removes \
+     a label: parse first, and test a field that has the name of a label as <name>_extracted";
 
 /// Parses the query of a new delete request.
 ///
@@ -21,6 +24,10 @@ pub fn parse_request(query: &str) -> Result<LogExpr, String> {
     if log.stages.iter().any(|stage| matches!(stage, Stage::Fields(_))) {
         return Err("a delete request cannot have a fields stage: use json, logfmt or pattern".into());
     }
+    // A request and a query would name the parsed labels differently, so the query would not show what is deleted.
+    if log.parses_after_removal() {
+        return Err(PARSER_AFTER_REMOVAL.into());
+    }
     if let Some(name) = log.literal_alias() {
         return Err(format!("a delete request cannot use {name}, which works only in queries"));
     }
@@ -35,7 +42,7 @@ pub fn parse_request(query: &str) -> Result<LogExpr, String> {
 pub fn text_to_store(query: &str) -> Result<String, String> {
     let log = parse_request(query)?;
     let sparing = log.sparing_failed_lines()?;
-    Ok(if sparing == log { anchoring::widened(query) } else { anchoring::widened(&sparing.to_string()) })
+    Ok(if sparing == log { query.to_owned() } else { sparing.to_string() })
 }
 
 /// Returns Loki's message for a query that is no log selector, with the reason if that is an inner query.

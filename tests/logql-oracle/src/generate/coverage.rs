@@ -65,6 +65,7 @@ const METRIC: &[&str] = &[
     "offset",
     "negative offset",
     "group by __error__",
+    "filter that asks for errors",
     "range by",
     "range without",
     "vector by",

@@ -66,6 +66,18 @@ pub(super) fn without_error() -> LabelFilter {
     LabelFilter::Matcher(Matcher::new("__error__", MatchOp::Eq, "").unwrap())
 }
 
+/// Generates a filter that passes some errors, and so makes a metric query count lines with errors.
+pub(super) fn asking_for_errors(choices: &mut Choices<'_>) -> LabelFilter {
+    choices.note("filter that asks for errors");
+    let (op, value) = choices.pick(&[
+        (MatchOp::Re, ".*"),
+        (MatchOp::Ne, "JSONParserErr"),
+        (MatchOp::Ne, ""),
+        (MatchOp::Re, "|Sample.*|JSON.*"),
+    ]);
+    LabelFilter::Matcher(Matcher::new("__error__", op, value).unwrap())
+}
+
 fn comparison<T>(
     choices: &mut Choices<'_>,
     example: &mut Example,

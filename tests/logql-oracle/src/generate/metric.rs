@@ -17,11 +17,11 @@ use super::{
     Choices,
     coverage::binary_name,
     example::Example,
-    label_filters::{label_filter, without_error},
+    label_filters::{asking_for_errors, label_filter, without_error},
     stages::Pipeline,
     words::LABELS,
 };
-use crate::reference::{MetricRequest, quantity};
+use crate::reference::{MetricRequest, filter::asks_for_errors, quantity};
 
 /// The generator of one metric query.
 pub(super) struct Metrics<'a> {
@@ -131,6 +131,7 @@ impl Metrics<'_> {
         match choices.below(6) {
             0..3 if pipeline.example.wanted.error.is_none() => pipeline.push(Stage::LabelFilter(without_error())),
             0..5 => pipeline.push(Stage::Drop(vec![NameOrMatcher::Name("__error__".to_owned())])),
+            _ if choices.once_in(2) => pipeline.push(Stage::LabelFilter(asking_for_errors(choices))),
             _ => {}
         }
         let mut selector = pipeline.log;
@@ -158,7 +159,10 @@ impl Metrics<'_> {
             choices.note(if grouping.without { "range without" } else { "range by" });
         }
         let param = (op == QuantileOverTime).then(|| choices.pick(&[0.5, 0.0, 1.0, 0.9, 0.25, 1.5]));
-        let range = LogRange { selector, range_ns, offset_ns, unwrap };
+        let mut range = LogRange { selector, range_ns, offset_ns, unwrap };
+        if asks_for_errors(&range) {
+            avoid_unknown_details(&mut range);
+        }
         MetricExpr::Range(Box::new(RangeAggregation { op, param, range, grouping }))
     }
 
@@ -186,6 +190,8 @@ impl Metrics<'_> {
             if choices.once_in(4) {
                 filters.push(label_filter(choices, &mut self.example, 1));
             }
+        } else if choices.once_in(2) {
+            filters.push(asking_for_errors(choices));
         }
         Unwrap { label, conversion, filters }
     }
@@ -285,6 +291,16 @@ fn widened(choices: &mut Choices<'_>, mut expr: MetricExpr) -> MetricExpr {
 
 fn number(choices: &mut Choices<'_>) -> f64 {
     choices.pick(&[1.0, 2.0, 0.0, 0.5, -1.0, 10.0, 1e12])
+}
+
+/// Removes the details that the reference does not model, which are all but those of an unwrapped number.
+fn avoid_unknown_details(range: &mut LogRange) {
+    range.selector.stages.push(Stage::Drop(vec![NameOrMatcher::Name("__error_details__".to_owned())]));
+    if let Some(unwrap) = &mut range.unwrap
+        && (unwrap.filters.len() > 1 || !matches!(unwrap.conversion, Conversion::Number | Conversion::Hash))
+    {
+        unwrap.filters.push(without_error());
+    }
 }
 
 /// Drops `__error_details__` wherever `__error__` is dropped. The details would distinguish series, and the reference

@@ -2,7 +2,7 @@
 
 use skald_logql::{
     MatchOp, Matcher,
-    syntax::ast::{CompareOp, LabelFilter, Stage},
+    syntax::ast::{CompareOp, LabelFilter, LogRange, Stage},
 };
 
 use super::{go_regex, quantity, record::Record, text};
@@ -10,6 +10,21 @@ use super::{go_regex, quantity, record::Record, text};
 /// Applies a matcher of a selector, `drop` or `keep`. Patterns are anchored, and `.` matches newlines.
 pub(super) fn matches(matcher: &Matcher, value: &str) -> bool {
     compare(matcher, value, "(?s)")
+}
+
+/// Returns whether any matcher on `__error__` in `range` passes a kind of error.
+pub(crate) fn asks_for_errors(range: &LogRange) -> bool {
+    const KINDS: [&str; 5] =
+        ["JSONParserErr", "LogfmtParserErr", "LabelFilterErr", "TemplateFormatErr", "SampleExtractionErr"];
+    fn asks(filter: &LabelFilter) -> bool {
+        match filter {
+            LabelFilter::Matcher(it) => it.name() == "__error__" && KINDS.iter().any(|kind| matches(it, kind)),
+            LabelFilter::And(parts) | LabelFilter::Or(parts) => parts.iter().any(asks),
+            _ => false,
+        }
+    }
+    range.selector.stages.iter().any(|stage| matches!(stage, Stage::LabelFilter(filter) if asks(filter)))
+        || range.unwrap.iter().any(|unwrap| unwrap.filters.iter().any(asks))
 }
 
 fn compare(matcher: &Matcher, value: &str, flags: &str) -> bool {

@@ -8,7 +8,9 @@ use skald_logql::{
 };
 
 use super::{
-    Map, Row, Value, binary, vector,
+    Map, Row, Value, binary,
+    record::SOME_DETAILS,
+    vector,
     window::{self, Sample},
 };
 
@@ -58,6 +60,9 @@ pub fn metric(expr: &MetricExpr, request: &MetricRequest, rows: &[Row]) -> Resul
                 out.extend(vector.into_iter().map(|(labels, value)| Point { labels, time, value }));
             }
         }
+    }
+    for details in out.iter_mut().filter_map(|point| point.labels.get_mut("__error_details__")) {
+        SOME_DETAILS.clone_into(details);
     }
     if errors.is_empty() { Ok(out) } else { Err(errors) }
 }

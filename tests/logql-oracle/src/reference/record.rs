@@ -22,7 +22,7 @@ pub(crate) struct Record {
     pub(crate) row: Row,
     pub(crate) time: i64,
     pub(crate) line: String,
-    /// All labels of the stored stream, visible or not.
+    /// The labels of the stored stream that no stage has removed, even if they have other values by now.
     stored: Map,
     pub(crate) stream: Map,
     pub(crate) metadata: Map,
@@ -100,11 +100,17 @@ impl Record {
 
     /// Sets a label as `label_format` does, removing the name from all other categories.
     pub(crate) fn set(&mut self, name: &str, value: &str) {
-        self.remove(name);
+        self.hide(name);
         self.parsed.insert(name.to_owned(), value.to_owned());
     }
 
+    /// Removes a label, and frees its name.
     pub(crate) fn remove(&mut self, name: &str) {
+        self.hide(name);
+        self.stored.remove(name);
+    }
+
+    fn hide(&mut self, name: &str) {
         self.parsed.remove(name);
         self.arrays.remove(name);
         self.metadata.remove(name);

@@ -13,9 +13,8 @@ pub(crate) fn line_filter(filter: &LineFilter, line: &str) -> bool {
         LineFilterText::Text(text) => match filter.op {
             LineFilterOp::Contains | LineFilterOp::NotContains => raw_bytes::as_read(line).contains(text.as_str()),
             LineFilterOp::Regex | LineFilterOp::NotRegex => go_regex(text).is_match(&raw_bytes::as_read(line)),
-            LineFilterOp::Pattern | LineFilterOp::NotPattern => occurs(&pieces(text), &raw_bytes::to_bytes(line)),
+            LineFilterOp::Pattern | LineFilterOp::NotPattern => fits(&pieces(text), &raw_bytes::to_bytes(line)),
         },
-        LineFilterText::Anchored(pattern) => fits(&pieces(pattern), &raw_bytes::to_bytes(line)),
     };
     filter.alternatives.iter().any(one) != filter.op.is_negative()
 }
@@ -63,11 +62,6 @@ pub(crate) fn pieces(pattern: &str) -> Vec<PatternToken> {
         out.push(PatternToken::Literal(pattern[end..].to_owned()));
     }
     out
-}
-
-/// Returns whether the pieces match some end of the line. The empty pattern needs the empty line.
-fn occurs(pieces: &[PatternToken], line: &[u8]) -> bool {
-    fits(pieces, line) || !pieces.is_empty() && (1..line.len()).any(|start| fits(pieces, &line[start..]))
 }
 
 /// Returns whether the pieces match the whole line. Each capture takes at least one byte.

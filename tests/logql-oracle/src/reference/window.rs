@@ -4,11 +4,20 @@ use std::collections::BTreeMap;
 
 use skald_logql::{
     MatchOp,
-    syntax::ast::{Conversion, Grouping, RangeAggregation, RangeOp},
+    syntax::{
+        ast::{Conversion, Grouping, RangeAggregation, RangeOp},
+        quote,
+    },
 };
 use skald_model::Labels;
 
-use super::{Map, Row, Vector, arrays, filter::label_filter, log::selected, pipeline, quantity, record::Record};
+use super::{
+    Map, Row, Vector, arrays,
+    filter::{asks_for_errors, label_filter},
+    log::selected,
+    pipeline, quantity,
+    record::Record,
+};
 use crate::raw_bytes;
 
 /// A line's contribution to a range aggregation.
@@ -19,6 +28,8 @@ pub(super) struct Sample {
     value: f64,
     /// An error that fails the query.
     pub(super) error: Option<&'static str>,
+    /// Whether it has an error that a filter asks for.
+    is_asked: bool,
 }
 
 /// Returns the samples of the rows in any step's window, in the order of a forward log query.
@@ -36,7 +47,9 @@ pub(super) fn samples(range: &RangeAggregation, rows: &[Row], times: &[i64], len
             records.extend(arrays::spread(record, range));
         }
     }
+    let asks = asks_for_errors(&range.range);
     for mut record in records {
+        let mut details = None;
         let bytes = matches!(range.op, RangeOp::BytesOverTime | RangeOp::BytesRate);
         let mut value = if bytes { raw_bytes::to_bytes(&record.line).len() as f64 } else { 1.0 };
         if let Some(unwrap) = &range.range.unwrap {
@@ -49,6 +62,9 @@ pub(super) fn samples(range: &RangeAggregation, rows: &[Row], times: &[i64], len
             };
             if read.is_none() {
                 record.replace_error("SampleExtractionErr", true);
+                // These details tell series apart. The generator avoids those of other conversions.
+                let cause = if text.parse::<f64>().is_ok() { "value out of range" } else { "invalid syntax" };
+                details = Some(format!("strconv.ParseFloat: parsing {}: {cause}", quote(&text)));
             }
             value = read.unwrap_or(0.0);
             if !unwrap.filters.iter().all(|filter| label_filter(filter, &mut record)) {
@@ -56,12 +72,10 @@ pub(super) fn samples(range: &RangeAggregation, rows: &[Row], times: &[i64], len
             }
         }
         let by_error = range.grouping.as_ref().is_some_and(|g| !g.without && g.labels.iter().any(|l| l == "__error__"));
-        out.push(Sample {
-            time: record.time,
-            labels: record.series(),
-            value,
-            error: record.error.filter(|_| !by_error),
-        });
+        let mut labels = record.series();
+        labels.extend(details.map(|details| ("__error_details__".to_owned(), details)));
+        let error = if asks || by_error { None } else { record.error };
+        out.push(Sample { time: record.time, labels, value, error, is_asked: asks && record.error.is_some() });
     }
     out
 }
@@ -87,6 +101,11 @@ pub(super) fn at(range: &RangeAggregation, samples: &[Sample], step: i64) -> Vec
             && range.grouping.as_ref().is_none_or(|grouping| grouping.without)
         {
             labels.remove(&unwrap.label);
+        }
+        if sample.is_asked {
+            let errors =
+                ["__error__", "__error_details__"].into_iter().filter_map(|it| sample.labels.get_key_value(it));
+            labels.extend(errors.map(|(name, value)| (name.clone(), value.clone())));
         }
         groups.entry(labels).or_default().push((sample.time, sample.value));
     }

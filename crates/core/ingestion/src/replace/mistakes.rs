@@ -2,7 +2,6 @@
 
 use skald_go_compat::regexp::{TextRegex, backslash_mistake};
 use skald_limits::IngestionRule;
-use skald_logql::anchoring;
 
 use crate::{aliases::alias_mistake, set_level::mapping_mistake};
 
@@ -10,7 +9,6 @@ const BACKSPACE: &str = r"it has a backspace, which is what \b means in double q
 const LAST_LINE_BREAK: &str = r"it ends with a line break, as a YAML block does; begin the block with |- or >-";
 const LINE_BREAK: &str =
     r"it has a line break, which must be in the text too; keep it on one line, with \n if you mean one";
-const ANCHORED: &str = r#"unlike in a query, the text that begins a pattern must begin the line; write |> "a<_>" or "<_>a<_>" to find it anywhere, or |~ "^a" to keep this"#;
 const VARIABLE: &str = "it has a variable that was not expanded, see -config.expand-env";
 
 /// Returns the reason why `pattern` would match next to nothing.
@@ -42,10 +40,6 @@ pub fn rule_warnings(rules: &[IngestionRule]) -> Vec<String> {
             ("replacement", rule.replacement.as_deref().and_then(in_pattern)),
             ("replacement", rule.replacement.as_deref().and_then(backslash_mistake)),
             ("selector", rule.selector.as_deref().and_then(in_selector)),
-            (
-                "selector",
-                rule.selector.as_deref().filter(|query| anchoring::widened(query) != *query).map(|_| ANCHORED),
-            ),
             ("relabel_configs", steps.as_array().into_iter().flatten().find_map(in_relabel_step)),
             ("mapping", mapping_mistake(&rule.mapping)),
         ];

@@ -120,8 +120,6 @@ fn mistakes_are_refused_or_warned_about() {
         (r"regex: '(a)', replacement: '\1x'", "replacement: a backslash is plain text"),
         (r"regex: '(?P<n>a)', replacement: '\g<n>'", "replacement: a backslash is plain text"),
         (r"relabel_configs: [{target_label: a, regex: '(a)', replacement: '\1'}]", "relabel_configs: a backslash"),
-        (r#"selector: '{} |> "a<_>"'"#, "selector: unlike in a query"),
-        (r#"selector: '{} !> "a<_>"'"#, "selector: unlike in a query"),
         (r#"selector: '{} |~ "\ba"'"#, "selector: it has a backspace"),
         (r#"relabel_configs: [{action: labeldrop, regex: "a\n"}]"#, "relabel_configs: it ends with a line break"),
         ("relabel_configs: [{target_label: a, regex: '(a)', replacement: $2}]", "a group that its regex lacks"),
@@ -130,7 +128,7 @@ fn mistakes_are_refused_or_warned_about() {
         assert_matches!(&warnings[..], [warning] if warning.contains(expect), "{keys}: {warnings:?}");
     }
     assert_eq!(rule_warnings(&[rule(r#"regex: '\ba\n', selector: '{} |~ `\ba` |~ "\\ba"'"#)]), [""; 0]);
-    assert_eq!(rule_warnings(&[rule(r#"replacement: 'C:\tmp', selector: '{} |> "a<_>" or "<_>a<_>"'"#)]), [""; 0]);
+    assert_eq!(rule_warnings(&[rule(r#"replacement: 'C:\tmp', selector: '{} |> "a<_>"'"#)]), [""; 0]);
 }
 
 /// Wraps `secret` in objects, arrays and strings of JSON, each with a neighbour.

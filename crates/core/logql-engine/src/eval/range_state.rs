@@ -77,6 +77,8 @@ pub(super) struct RangeState {
     kind: SampleKind,
     /// Whether rows with errors produce samples instead of failing the query.
     keeps_errors: bool,
+    /// Whether series have `__error_details__` only beside an error, because the grouping as written lacks that label.
+    hides_lone_details: bool,
     /// Whether each sample needs the hash of all labels of its stream. See [`Position`](crate::metric::Position).
     orders_samples: bool,
     grid: Grid,
@@ -112,10 +114,14 @@ impl RangeState {
         let mut names = Names::new();
         let unwrap = aggregation.range.unwrap.as_ref();
         let nothing = Grouping { without: false, labels: Vec::new() };
+        let asks_for_errors = aggregation.range.asks_for_errors();
+        // Samples with errors stay apart from the others, whatever the function's own `by` or `without` names.
+        let own = aggregation.grouping.as_ref();
+        let with_errors = if asks_for_errors { own.map(Grouping::with_errors) } else { None };
         let grouping = match aggregation.op {
             // Only the presence of samples matters, not their series.
             RangeOp::AbsentOverTime => Some(&nothing),
-            _ => aggregation.grouping.as_ref().or(pushdown.grouping()),
+            _ => with_errors.as_ref().or(own).or(pushdown.grouping()),
         };
         let simple = simplified(aggregation, grouping);
         let mut keying = Keying::new(grouping, &mut names);
@@ -158,7 +164,8 @@ impl RangeState {
         };
         let program = compile(&selector, names, needed, optimizations)?;
         Ok(Self {
-            keeps_errors: matches!(&keying, Keying::By(labels) if labels.contains(&ERROR)),
+            keeps_errors: asks_for_errors || matches!(&keying, Keying::By(labels) if labels.contains(&ERROR)),
+            hides_lone_details: asks_for_errors && own.is_some_and(|own| !own.keeps(label_names::ERROR_DETAILS_NAME)),
             orders_samples: aggregation.op.orders_samples(),
             program,
             lenient,

@@ -202,7 +202,6 @@ impl Matches {
                 let alphabet = std::array::from_fn(|byte| ip.is_in_word(byte as u8));
                 Self::Around(vec![Anchor::within(ip.literal().as_bytes(), false, Some(alphabet))])
             }
-            (LineFilterText::Anchored(_), _) => return None,
         };
         Some(vec![only])
     }

@@ -140,6 +140,11 @@ impl Program {
         })
     }
 
+    /// See [`Pipeline::keeping_removed_names`](super::Pipeline::keeping_removed_names).
+    pub(super) fn keep_removed_names(&mut self) {
+        self.labels.keeps_removed_names = true;
+    }
+
     /// Sets the value of `now` in templates.
     pub fn set_now(&mut self, now: Timestamp) {
         self.now = now.0;

@@ -45,7 +45,8 @@ struct Index {
 }
 
 impl Screen {
-    /// Returns the screens for `pipelines`. Each of these is a member of at most one.
+    /// Returns the screens for `pipelines`, which [keep removed names](super::Pipeline::keeping_removed_names). Each of
+    /// these is a member of at most one.
     pub fn all(pipelines: &[&[Stage]]) -> Vec<Self> {
         let mut families: Vec<(Subject, Vec<(usize, Vec<Sign>)>)> = Vec::new();
         for (member, clue) in clue::rarest(pipelines) {
@@ -70,7 +71,8 @@ impl Screen {
         let mut needed = Needed::none();
         label.into_iter().chain((!index.by_error.is_empty()).then_some(ERROR)).for_each(|name| needed.add(name));
         let log = LogExpr { matchers: Vec::new(), stages: subject.stages };
-        let program = Program::compile(&log, names, needed, Timestamp(0)).ok()?;
+        let mut program = Program::compile(&log, names, needed, Timestamp(0)).ok()?;
+        program.keep_removed_names();
         Some(Self { program, label, index, _memory: memory })
     }
 

@@ -21,6 +21,10 @@ pub struct RowLabels {
     reservation: Reservation,
     /// Names of deleted stream labels and metadata.
     deleted: SmallVec<NameId, 8>,
+    /// The names among them that only got a new value, as in `label_format zone="b"`, and so stay taken.
+    replaced: SmallVec<NameId, 4>,
+    /// True if a removed stream label still renames parsed labels, as in delete requests. The same for all rows.
+    pub(crate) keeps_removed_names: bool,
     error: Option<&'static str>,
     details: String,
     /// Index of the row in the batch.
@@ -45,6 +49,7 @@ impl RowLabels {
         self.parsed.clear();
         self.arena.clear();
         self.deleted.clear();
+        self.replaced.clear();
         self.error = None;
         self.details.clear();
         self.row = row;
@@ -171,19 +176,24 @@ impl RowLabels {
         self.error = None;
     }
 
-    pub(crate) fn clear_details(&mut self) {
+    /// Clears the details but keeps the error.
+    pub fn clear_details(&mut self) {
         self.details.clear();
     }
 
     /// Returns the name under which a parser stores `name`.
     ///
-    /// The name is taken by visible metadata, and by a label of the stored stream, even one that has since been dropped
-    /// or replaced.
+    /// The name is taken by visible metadata, and by a stream label until a stage removes that label.
     pub(crate) fn parsed_name(&self, base: &BaseLabels<'_>, names: &mut Names, name: NameId) -> NameId {
-        let is_taken = base.may_have(name)
-            && (base.stream_value(name).is_some()
-                || (base.metadata_value(name, self.row).is_some() && !self.deleted.contains(&name)));
+        let is_taken = base.may_have(name) && self.is_taken(base, name);
         names.visible(name, is_taken)
+    }
+
+    fn is_taken(&self, base: &BaseLabels<'_>, name: NameId) -> bool {
+        if self.deleted.contains(&name) {
+            return (self.keeps_removed_names || self.replaced.contains(&name)) && base.stream_value(name).is_some();
+        }
+        base.stream_value(name).is_some() || base.metadata_value(name, self.row).is_some()
     }
 
     #[inline]
@@ -242,26 +252,28 @@ impl RowLabels {
     /// Sets a label as `label_format` does: the new value hides any other label with that name.
     pub(crate) fn overwrite(&mut self, name: NameId, value: &[u8]) {
         skald_job::spend(value.len() + self.deleted.len());
-        self.delete(name);
-        self.add_text(name, &text(value));
-    }
-
-    fn hide(&mut self, name: NameId) {
+        self.parsed.retain(|(n, _)| *n != name);
         if !self.deleted.contains(&name) {
             self.deleted.push(name);
+            self.replaced.push(name);
         }
+        self.add_text(name, &text(value));
     }
 
     /// Removes a label of any category.
     pub(crate) fn delete(&mut self, name: NameId) {
         self.parsed.retain(|(n, _)| *n != name);
-        self.hide(name);
+        self.replaced.retain(|n| *n != name);
+        if !self.deleted.contains(&name) {
+            self.deleted.push(name);
+        }
     }
 
     /// Removes every label for which `keep` returns false. Error labels are always kept.
     pub(crate) fn retain(&mut self, base: &BaseLabels<'_>, mut keep: impl FnMut(NameId, &[u8]) -> bool) {
-        let Self { parsed, arena, deleted, row, .. } = self;
+        let Self { parsed, arena, deleted, replaced, row, .. } = self;
         parsed.retain(|(name, range)| keep(*name, &arena.as_bytes()[range.start as usize..range.end as usize]));
+        replaced.retain(|name| parsed.find(*name).is_some());
         for (name, value) in &base.stream {
             if !deleted.contains(name) && !keep(*name, value.as_bytes()) {
                 deleted.push(*name);

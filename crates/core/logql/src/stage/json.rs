@@ -14,7 +14,7 @@ use crate::row::NameId;
 /// Maximum nesting depth of objects. Deeper lines are treated as malformed.
 const DEPTH_MAX: usize = 128;
 
-pub(super) const ERROR_VALUE: &str = "JSONParserErr";
+pub(super) const ERROR_VALUE: &str = crate::label_names::error_kinds::JSON;
 
 /// `| json` for all fields.
 #[derive(Clone, Debug)]

@@ -13,7 +13,7 @@ use crate::{
     syntax::ast::{Comparison, LabelFilter},
 };
 
-const ERROR_VALUE: &str = "LabelFilterErr";
+const ERROR_VALUE: &str = crate::label_names::error_kinds::LABEL_FILTER;
 
 /// Error for an inner query where rows are judged one by one.
 pub const INNER_QUERY_UNSUPPORTED: &str = "in and not in with an inner query are supported only in queries and exports";

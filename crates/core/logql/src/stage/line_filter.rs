@@ -119,9 +119,6 @@ impl Test {
     fn compile(op: LineFilterOp, text: &LineFilterText) -> Result<Self, String> {
         let text = match (text, op) {
             (LineFilterText::Text(text), _) => text,
-            (LineFilterText::Anchored(pattern), _) => {
-                return Ok(Self::Pattern(PatternFilter::compile(pattern)?.anchored()));
-            }
             (LineFilterText::Ip(pattern), LineFilterOp::Contains | LineFilterOp::NotContains) => {
                 return Ok(Self::Ip(IpMatcher::compile(pattern)?));
             }

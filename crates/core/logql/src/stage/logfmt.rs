@@ -20,7 +20,7 @@ use crate::{
     syntax::ast::Extraction,
 };
 
-const ERROR_VALUE: &str = "LogfmtParserErr";
+const ERROR_VALUE: &str = crate::label_names::error_kinds::LOGFMT;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Logfmt {

@@ -37,13 +37,6 @@ impl Needed {
         }
     }
 
-    pub(super) fn add_labels_of(&mut self, other: &Self) {
-        match other {
-            Self::All => *self = Self::All,
-            Self::Some { labels, .. } => labels.iter().for_each(|&name| self.add(name)),
-        }
-    }
-
     pub(crate) fn contains(&self, name: NameId) -> bool {
         match self {
             Self::All => true,

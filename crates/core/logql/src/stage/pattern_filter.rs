@@ -1,5 +1,5 @@
-//! `|> "text <_> text"`: finds literals in their order, with at least one byte for each `<_>`. A match may begin
-//! anywhere, but must end with the line.
+//! `|> "text <_> text"`: finds literals in their order, with at least one byte for each `<_>`. The pattern must
+//! match the whole line, so `paid <_>` does not find `not paid yet`.
 
 use memchr::memmem;
 
@@ -18,7 +18,6 @@ pub struct PatternFilter {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Lead {
     Nothing,
-    Anything,
     /// At least one byte.
     Gap,
 }
@@ -42,14 +41,9 @@ impl PatternFilter {
         });
         Ok(Self {
             literals: literals.collect(),
-            start: if matches!(tokens.first(), Some(PatternToken::Capture(_))) { Lead::Gap } else { Lead::Anything },
+            start: if matches!(tokens.first(), Some(PatternToken::Capture(_))) { Lead::Gap } else { Lead::Nothing },
             ends_with_gap: matches!(tokens.last(), Some(PatternToken::Capture(_))),
         })
-    }
-
-    /// Makes the leading text, if any, match only at the start of a line.
-    pub(crate) fn anchored(self) -> Self {
-        Self { start: if self.start == Lead::Gap { Lead::Gap } else { Lead::Nothing }, ..self }
     }
 
     /// Returns whether the pattern matches the line.
@@ -72,7 +66,6 @@ impl PatternFilter {
         // The last literal must end the line, so only that position matters.
         rest.strip_suffix(last.needle()).is_some_and(|before| match lead {
             Lead::Nothing => before.is_empty(),
-            Lead::Anything => true,
             Lead::Gap => !before.is_empty(),
         })
     }
@@ -82,7 +75,6 @@ impl PatternFilter {
 fn after<'t>(finder: &memmem::Finder<'_>, text: &'t [u8], lead: Lead) -> Option<&'t [u8]> {
     let text = match lead {
         Lead::Nothing => return text.strip_prefix(finder.needle()),
-        Lead::Anything => text,
         Lead::Gap => text.get(1..)?,
     };
     Some(&text[finder.find(text)? + finder.needle().len()..])
@@ -99,9 +91,12 @@ mod tests {
             ("<_> bar <_>", " bar ", false),
             ("foo <_>", "foo ", false),
             ("foo <_>", "foo x", true),
-            ("foo <_>", "a foo x", true),
-            ("door[<_>]: badge <_>", "09:00 gate door[7]: badge refused", true),
-            ("lit", "a lit", true),
+            ("foo <_>", "a foo x", false),
+            ("<_>foo <_>", "a foo x", true),
+            ("door[<_>]: badge <_>", "09:00 gate door[7]: badge refused", false),
+            ("a<_>c", "xabc", false),
+            ("lit", "a lit", false),
+            ("lit", "litlit", false),
             ("<_>foo", "foofoo", true),
             ("<_>foo", "foo", false),
             ("", "", true),

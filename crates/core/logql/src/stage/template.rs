@@ -14,7 +14,7 @@ pub(super) const LINE_FILE: &str = "line";
 pub(super) const LABEL_FILE: &str = "label";
 
 /// Value of `__error__` when a template fails on a row.
-const ERROR_VALUE: &str = "TemplateFormatErr";
+const ERROR_VALUE: &str = crate::label_names::error_kinds::TEMPLATE;
 
 /// Parses a template and interns the label names it reads.
 pub(super) fn parse(file: &'static str, text: &str, names: &mut Names) -> Result<Template, String> {

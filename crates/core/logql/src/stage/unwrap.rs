@@ -8,7 +8,7 @@ use crate::{
     syntax::ast::{Conversion, Unwrap},
 };
 
-const ERROR_VALUE: &str = "SampleExtractionErr";
+const ERROR_VALUE: &str = crate::label_names::error_kinds::UNWRAP;
 
 /// A compiled unwrap.
 #[derive(Clone, Debug)]

@@ -135,7 +135,7 @@ impl Display for LineFilter {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         write!(f, "{} ", self.op.symbol())?;
         join(f, &self.alternatives, " or ", |f, text| match text {
-            LineFilterText::Text(text) | LineFilterText::Anchored(text) => f.write_str(&quote(text)),
+            LineFilterText::Text(text) => f.write_str(&quote(text)),
             LineFilterText::Ip(pattern) => write!(f, "ip({})", quote(pattern)),
         })
     }

@@ -4,7 +4,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::*;
 
 /// Stages in which `§` is the number of a user, and whether such requests get a screen.
-const STAGES: [(&str, bool); 25] = [
+const STAGES: [(&str, bool); 26] = [
     (r#"| json | user="kim§""#, true),
     (r#"| json | user=~"kim§|lee§""#, true),
     (r#"| json | user=~"(?i)KIM§.*""#, true),
@@ -21,6 +21,7 @@ const STAGES: [(&str, bool); 25] = [
     (r#"| json | label_format who=user | who="kim§""#, true),
     (r#"| json | line_format "<{{.user}}>" |= "<kim§>""#, true),
     (r#"| logfmt | user="kim§""#, true),
+    (r#"| drop app | json app="user" | app_extracted="kim§""#, true),
     (r#"| user="kim§""#, true),
     (r#"| pod="p§""#, true),
     (r#"|= "kim§" or "lee§" != "logout""#, true),

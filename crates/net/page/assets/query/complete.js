@@ -23,7 +23,7 @@ const FILTERS = [
   ['!= "¦"', 'lines without a text'],
   ['|~ "¦"', 'lines that match an expression'],
   ['!~ "¦"', 'lines that match none'],
-  ['|> "¦"', 'lines like a pattern, with <_> for what differs'],
+  ['|> "¦"', 'whole lines like a pattern, with <_> for what differs'],
   ['| search "¦"', 'words in lines, labels and metadata'],
   ['| json', 'fields of JSON'],
   ['| logfmt', 'fields of key=value'],

@@ -91,10 +91,10 @@ export async function patterns(root, written, span, actions, signal) {
 function controls(pattern, query, span, { addStages }) {
   const filter = `|> ${quote(pattern)}`;
   const showGap = (/** @type {number} */ gap) => {
-    // As in `|>`, a gap is never empty, and the pattern may begin anywhere. `| pattern` does neither.
+    // As in `|>`, a gap is never empty, and the pattern covers the whole line. `| pattern` demands neither.
     const texts = pattern.split('<_>').map(escaped);
     const regex = texts.reduce((all, text, at) => all + (at - 1 === gap ? `(?P<${GAP}>.+?)` : '.+?') + text);
-    const stages = `${filter} | drop ${GAP} | regexp ${quote(`(?s)${regex}$`)}`;
+    const stages = `${filter} | drop ${GAP} | regexp ${quote(`(?s)^${regex}$`)}`;
     topValues('the gap', withStage(query, stages), GAP, span, (value, isWanted) =>
       addStages(`${stages} | ${GAP}${isWanted ? '=' : '!='}${quote(value)}`, 'lines'),
     );

@@ -342,11 +342,8 @@ mod tests {
     fn a_request_is_stored_as_written_unless_that_would_select_other_lines() {
         for (bound, query, expect) in [
             (Bound::default(), "{ app=`x` } | logfmt | a=`b`", "{ app=`x` } | logfmt | a=`b`"),
-            (
-                Bound::default(),
-                "{app=`x`} | json |> `a<_>`",
-                r#"{app="x"} | json | __error__="" |> "a<_>" or "<_>a<_>""#,
-            ),
+            (Bound::default(), "{ app=`x` } !> `a<_>`", "{ app=`x` } !> `a<_>`"),
+            (Bound::default(), "{app=`x`} | json |> `a<_>`", r#"{app="x"} | json | __error__="" |> "a<_>""#),
             (
                 Bound::parse("{env=`prod`}").unwrap(),
                 "{app=`x`} | json | __error__=`` | status>=500",

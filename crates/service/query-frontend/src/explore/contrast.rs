@@ -18,13 +18,12 @@ use skald_logql::{
     FieldParser, LogExpr, MatchOp, Matcher, field_names,
     label_names::ERROR_NAME,
     syntax::{
-        ast::{Extraction, LabelFilter, NameOrMatcher, SearchTerm, Stage},
+        ast::{Extraction, LabelFilter, SearchTerm, Stage},
         quote,
     },
 };
 use skald_model::{Direction, TimeRange};
 use skald_patterns::contrast::{ARRAY, Derived, LINE, Lines, ValueLines};
-use xxhash_rust::xxh3::xxh3_64;
 
 use count::LineSet;
 use passes::FirstPass;
@@ -296,11 +295,6 @@ fn filter_of(query: &LogExpr, found: &ValueLines, parsers: u32, is_misread: bool
         return format!("{binding} {}", test(&label));
     }
     let field = &found.field;
-    if parsers != 0 && query.stages.iter().any(|stage| removes(stage, field)) {
-        // `fields` would add `_extracted` to the name if the stream has that label, even though it is removed.
-        let bound = format!("field_{:08x}", xxh3_64(field.as_bytes()) as u32);
-        return format!("| fields {bound}={} {}", quote(field), test(&bound));
-    }
     let mut stages = String::new();
     if parsers != 0 && is_misread && renaming.is_none() {
         // The counts come from the reader of `fields`, which replaces no label that `logfmt` has set. A plain `drop` would
@@ -316,15 +310,6 @@ fn filter_of(query: &LogExpr, found: &ValueLines, parsers: u32, is_misread: bool
     // Users see this text, and the template has no backquote or escape.
     stages.extend(parser.iter().chain(&renaming).map(|stage| format!("{stage} ").replace('"', "`")));
     stages + &test(&label)
-}
-
-/// Returns whether `stage` may remove the label `name`.
-fn removes(stage: &Stage, name: &str) -> bool {
-    match stage {
-        Stage::Drop(items) => items.iter().any(|item| item.name() == name),
-        Stage::Keep(items) => !items.contains(&NameOrMatcher::Name(name.to_owned())),
-        _ => false,
-    }
 }
 
 /// Returns whether `query` reads lines of other formats with `logfmt`, and so sets labels that were not counted. A message

@@ -69,6 +69,7 @@ impl RangeState {
             shown_metadata,
             kind,
             keeps_errors,
+            hides_lone_details,
             identities,
             account,
             series,
@@ -111,6 +112,9 @@ impl RangeState {
             {
                 let series = labels.build(base, names, builder, &[]);
                 return Err(QueryError::Pipeline { kind: error.to_owned(), series });
+            }
+            if *hides_lone_details && labels.error().is_none() {
+                labels.clear_details();
             }
             let without = match (&*keying, &mut *series) {
                 (Keying::By(list), SeriesTable::Labelled(series)) => {

@@ -8,7 +8,10 @@ use skald_model::Ranking;
 pub use label_filter::{CompareOp, Comparison, InnerQuery, LabelFilter};
 pub use search::{FieldTest, Search, SearchTerm, SearchText, Unit};
 
-use crate::matcher::{MatchOp, Matcher};
+use crate::{
+    label_names::is_reserved,
+    matcher::{MatchOp, Matcher},
+};
 
 /// A stream selector and its pipeline.
 #[derive(Clone, Debug, PartialEq)]
@@ -53,10 +56,15 @@ impl LogExpr {
     pub fn only_selects(&self) -> bool {
         self.stages.iter().all(|stage| match stage {
             Stage::Json(extractions) | Stage::Logfmt { extractions, keep_empty: false, .. } => extractions.is_empty(),
-            Stage::Drop(items) => items.iter().all(|item| crate::label_names::is_reserved(item.name())),
+            Stage::Drop(items) => items.iter().all(|item| is_reserved(item.name())),
             Stage::Fields(bindings) => bindings.is_empty(),
             stage => stage.is_filter(),
         })
+    }
+
+    /// Returns whether a parser follows a stage that may remove a label, and so may use the name of that label.
+    pub fn parses_after_removal(&self) -> bool {
+        self.stages.iter().skip_while(|stage| !stage.removes_labels()).any(Stage::is_parser)
     }
 
     /// Removes and returns the [`ResultStage`].
@@ -133,6 +141,25 @@ impl Stage {
         matches!(self, Self::LineFilter(_) | Self::Search(_) | Self::LabelFilter(_))
     }
 
+    fn is_parser(&self) -> bool {
+        matches!(
+            self,
+            Self::Json(_) | Self::Logfmt { .. } | Self::Regexp(_) | Self::Pattern(_) | Self::Fields(_) | Self::Unpack
+        )
+    }
+
+    /// Returns whether the stage may remove a label, other than those of errors.
+    fn removes_labels(&self) -> bool {
+        match self {
+            Self::Drop(items) => items.iter().any(|item| !is_reserved(item.name())),
+            Self::Keep(_) => true,
+            Self::LabelFormat(formats) => formats
+                .iter()
+                .any(|format| matches!(&format.source, LabelFormatSource::Label(source) if !is_reserved(source))),
+            _ => false,
+        }
+    }
+
     /// Returns whether the stage may change the line.
     pub fn changes_line(&self) -> bool {
         matches!(self, Self::Unpack | Self::Decolorize | Self::LineFormat(_))
@@ -155,8 +182,6 @@ pub enum LineFilterText {
     Text(String),
     /// `ip("…")`: an address, range or network.
     Ip(String),
-    /// A pattern whose leading text must begin the line. No query has it: see [`LogExpr::anchor_patterns`].
-    Anchored(String),
 }
 
 /// The operators of line filters.

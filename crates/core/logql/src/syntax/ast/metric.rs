@@ -2,7 +2,8 @@
 
 use skald_go_compat::regexp::{Regex, backslash_mistake};
 
-use super::{BinaryOp, LabelFilter, LogExpr, RangeOp, VectorOp};
+use super::{BinaryOp, LabelFilter, LogExpr, RangeOp, Stage, VectorOp};
+use crate::label_names::{ERROR_DETAILS_NAME, ERROR_NAME, is_reserved};
 
 /// A query that returns numbers.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,6 +48,19 @@ pub struct LogRange {
     pub unwrap: Option<Unwrap>,
 }
 
+impl LogRange {
+    /// Returns whether a filter on `__error__` would pass some kind of error, as `__error__!=""` does. Lines with any error
+    /// then give samples, and do not fail the query.
+    pub fn asks_for_errors(&self) -> bool {
+        let of_stages = self.selector.stages.iter().filter_map(|stage| match stage {
+            Stage::LabelFilter(filter) => Some(filter),
+            _ => None,
+        });
+        let filters = of_stages.chain(self.unwrap.iter().flat_map(|unwrap| &unwrap.filters));
+        filters.flat_map(LabelFilter::comparisons).any(LabelFilter::passes_some_error)
+    }
+}
+
 /// `| unwrap conversion(label) | filters`
 #[derive(Clone, Debug, PartialEq)]
 pub struct Unwrap {
@@ -80,6 +94,24 @@ pub struct Grouping {
     pub without: bool,
     /// The listed labels.
     pub labels: Vec<String>,
+}
+
+impl Grouping {
+    /// Returns whether series keep the label `name`.
+    pub fn keeps(&self, name: &str) -> bool {
+        self.labels.iter().any(|label| label == name) != self.without
+    }
+
+    /// Returns a grouping under which series also keep the error and its details.
+    #[must_use]
+    pub fn with_errors(&self) -> Self {
+        let mut grouping = self.clone();
+        grouping.labels.retain(|label| !is_reserved(label));
+        if !self.without {
+            grouping.labels.extend([ERROR_NAME, ERROR_DETAILS_NAME].map(str::to_owned));
+        }
+        grouping
+    }
 }
 
 /// `op by (…) (param, inner)`

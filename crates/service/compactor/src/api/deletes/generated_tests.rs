@@ -192,6 +192,10 @@ fn a_new_request_removes_only_shown_lines_and_no_failed_line_unless_it_asks() {
         let world = World { rows: rows(random), bound, settings: settings.clone() };
         let (selector, stages) = (pick(random, &SELECTORS), stages(random, seed % 4 != 0));
         let query = format!("{selector} {}", stages.join(" "));
+        if parse_stored(&query).unwrap().parses_after_removal() {
+            assert_eq!(world.removed(&query), None, "seed {seed}");
+            continue;
+        }
         let asks = ASKS.iter().any(|ask| query.contains(ask));
         let Some((stored, removed)) = world.removed(&query) else {
             assert!(asks && query.contains("=ip("), "seed {seed}: {query} is refused");

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use skald_logql::{LogExpr, MatchOp, Matcher, anchoring, syntax::quote};
+use skald_logql::{LogExpr, MatchOp, Matcher, syntax::quote};
 use skald_logql_engine::LogEntry;
 use skald_patterns::{Line, Pattern, find};
 use skald_usage::CostlyPattern;
@@ -71,14 +71,12 @@ fn measure(pattern: Pattern, entries: &[(LogEntry<'_>, f64)], total_bytes: f64, 
     let matched = pattern.lines.iter().map(|line| &entries[*line as usize]);
     let bytes: f64 = matched.clone().map(weighted_bytes).sum();
     let selector = format!("{streams} |> {}", quote(&pattern.text));
-    // Rules read a pattern as anchored, but must select the lines that were measured.
-    let of_rules = anchoring::widened(&selector);
     CostlyPattern {
         lines: matched.map(|(_, weight)| weight).sum::<f64>().round() as u64,
         bytes: bytes.round() as u64,
         share: bytes / total_bytes.max(1.0),
-        drop_rule: rule("drop", &of_rules),
-        sample_rule: rule("sample, ratio: 0.1", &of_rules),
+        drop_rule: rule("drop", &selector),
+        sample_rule: rule("sample, ratio: 0.1", &selector),
         selector,
         pattern: pattern.text,
     }

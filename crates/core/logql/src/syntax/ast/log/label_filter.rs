@@ -4,7 +4,7 @@ use skald_go_compat::text::REPLACEMENT;
 
 use super::LogExpr;
 use crate::{
-    label_names::ERROR_NAME,
+    label_names::{ERROR_NAME, error_kinds},
     matcher::{MatchOp, Matcher},
     plain_texts::alternation,
 };
@@ -148,6 +148,20 @@ impl LabelFilter {
             Self::And(parts) => parts.iter().flat_map(Self::conjuncts).collect(),
             _ => vec![self],
         }
+    }
+
+    /// Returns the single comparisons of the filter, from left to right.
+    pub(crate) fn comparisons(&self) -> Vec<&Self> {
+        match self {
+            Self::And(parts) | Self::Or(parts) => parts.iter().flat_map(Self::comparisons).collect(),
+            _ => vec![self],
+        }
+    }
+
+    /// Returns whether the filter is a matcher on `__error__` that some kind of error passes.
+    pub(crate) fn passes_some_error(&self) -> bool {
+        let Self::Matcher(matcher) = self else { return false };
+        matcher.name() == ERROR_NAME && error_kinds::ALL.iter().any(|kind| matcher.matches_value(kind))
     }
 
     /// Returns whether the filter is a matcher that only rows with an error pass.
