@@ -1218,6 +1218,12 @@ pub struct QueryRows {
     /// True if the caller accepts compressed rows. Only the gRPC client sets it.
     #[prost(bool, tag = "11")]
     pub compress: bool,
+    /// `query` and `limit`, if the query has another meaning in 1.4.0, as with `|> "a<_>"`. Those two are then empty, so
+    /// that an ingester of 1.4.0 sends all rows. A newer one ignores them if they have such a query.
+    #[prost(string, tag = "20")]
+    pub changed_query: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "21")]
+    pub changed_limit: u64,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct QueryRowsPart {
@@ -1409,6 +1415,9 @@ pub struct TailRequest {
     /// As in QueryRows.
     #[prost(bool, tag = "3")]
     pub compress: bool,
+    /// As in QueryRows. `query` then has only the selector.
+    #[prost(string, tag = "10")]
+    pub changed_query: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TailPart {

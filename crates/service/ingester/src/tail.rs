@@ -36,7 +36,13 @@ pub(crate) fn tail(
     workers: Workers,
 ) -> Result<RpcStream<pb::TailPart>, RpcError> {
     let tenant = TenantId::new(&request.tenant).map_err(|e| RpcError::Invalid(e.to_string()))?;
-    let log = parse_log_selector_allow_empty(&request.query).map_err(|e| RpcError::Invalid(e.to_string()))?;
+    let is_marked = !request.changed_query.is_empty();
+    let query = if is_marked { &request.changed_query } else { &request.query };
+    let mut log = parse_log_selector_allow_empty(query).map_err(|e| RpcError::Invalid(e.to_string()))?;
+    // The caller is a querier of 1.4.0, which selects other rows.
+    if !is_marked && log.has_changed_meaning() {
+        log.stages.clear();
+    }
     let pipeline = Pipeline::compile(&log, now).map_err(|e| RpcError::Invalid(e.to_string()))?;
     let subscription = listeners.subscribe(tenant, cheapest(&log.matchers))?;
     let filter = Filter { matchers: log.matchers, pipeline };

@@ -185,7 +185,7 @@ async fn tail(
         Err(shortage) => return handshake.refuse(&shortage.to_string()),
     };
     // Connect before the replay, or lines arriving in between would be missed.
-    let feed = Feed::open(&hub.executor, hub.clock.clone(), tenant.clone(), params.query.clone()).await;
+    let feed = Feed::open(&hub.executor, hub.clock.clone(), tenant.clone(), &params).await;
     if let Err(text) = feed.check_quorum() {
         // Reject before the upgrade, because clients retry that.
         return ApiError::query(StatusCode::SERVICE_UNAVAILABLE, text).into_response();

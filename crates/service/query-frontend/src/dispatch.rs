@@ -2,6 +2,7 @@
 //!
 //! [`dispatcher`] sends one task through one of the [`schedulers`], within the request's scope and deadline. [`task_kind`]
 //! and [`output`] give each kind of task its typed output, and [`join`] combines the outputs of several tenants.
+//! [`old_queriers`] says which results are refused during a rollout.
 //!
 //! A querier refuses a task that is too large before it reads any rows. [`steps`] then divides a metric task by time,
 //! [`shards`] divides it by streams, and [`listing`] divides a streams task. [`split`] has the boundaries in time.
@@ -9,6 +10,7 @@
 mod dispatcher;
 mod join;
 mod listing;
+mod old_queriers;
 mod output;
 mod schedulers;
 mod shards;

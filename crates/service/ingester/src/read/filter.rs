@@ -1,10 +1,12 @@
 //! The part of a query that an ingester applies, so that it sends fewer rows.
 
+use std::mem::take;
+
 use memchr::memmem::Finder;
 use skald_logql::{LineConditions, Pipeline, parse_log_task, syntax::ast::Stage};
 use skald_memtable::StreamRows;
 use skald_model::{LineCondition, StreamBatch, Timestamp};
-use skald_wire::RpcError;
+use skald_wire::{RpcError, pb};
 
 /// Cost of selecting a batch, in bytes that could be encoded in the same time.
 const BATCH_COST: u64 = 32;
@@ -23,12 +25,21 @@ pub(super) struct Filter {
 }
 
 impl Filter {
-    /// Compiles the filters of `query`, which may be empty.
-    pub(super) fn compile(query: &str, now: Timestamp) -> Result<Self, RpcError> {
-        if query.is_empty() {
+    /// Compiles the filters of `request`, and gives it the limit that goes with them.
+    pub(super) fn compile(request: &mut pb::QueryRows, now: Timestamp) -> Result<Self, RpcError> {
+        let is_marked = !request.changed_query.is_empty();
+        if is_marked {
+            (request.query, request.limit) = (take(&mut request.changed_query), request.changed_limit);
+        }
+        if request.query.is_empty() {
             return Ok(Self::default());
         }
-        let mut log = parse_log_task(query).map_err(|e| RpcError::Invalid(e.to_string()))?;
+        let mut log = parse_log_task(&request.query).map_err(|e| RpcError::Invalid(e.to_string()))?;
+        // The caller is a querier of 1.4.0, which selects other rows.
+        if !is_marked && log.has_changed_meaning() {
+            request.limit = 0;
+            return Ok(Self::default());
+        }
         // The stages after the last filter drop no row, and the querier runs them anyway.
         let last = log.stages.iter().rposition(Stage::is_filter);
         let Some(last) = last else { return Ok(Self::default()) };

@@ -190,11 +190,11 @@ impl Response {
     fn begin(
         shared: &Shared,
         Opened { mut first, offer }: Opened,
-        request: pb::QueryRows,
+        mut request: pb::QueryRows,
         time_slice: &TimeSlice,
     ) -> Result<(pb::QueryRowsPart, Begun), RpcError> {
         let selector = RowSelector::parse(selection_of(&request)?)?.within(request.streams.as_ref())?;
-        let filter = Filter::compile(&request.query, Timestamp(shared.clock.now_ns()))?;
+        let filter = Filter::compile(&mut request, Timestamp(shared.clock.now_ns()))?;
         let mut sent = None;
         let selected = select(&offer, &selector, &|labels| selector.matches(labels), |memtable, offset, streams| {
             if request.sections {

@@ -114,7 +114,12 @@ async fn rows_and_tails_are_compressed_only_for_callers_that_ask() {
     let ingester = world.start().await;
     let channel = serve(&ingester).await;
     let (client, mut raw) = (IngesterGrpc::new(channel.clone()), IngesterClient::new(channel));
-    let tail = |compress| pb::TailRequest { tenant: "t".to_owned(), query: r#"{app="a"}"#.to_owned(), compress };
+    let tail = |compress| pb::TailRequest {
+        tenant: "t".to_owned(),
+        query: r#"{app="a"}"#.to_owned(),
+        compress,
+        ..Default::default()
+    };
     let mut unpacked = client.tail(tail(false)).await.unwrap();
     let mut plain = raw.tail(tail(false)).await.unwrap().into_inner();
     let mut packed = raw.tail(tail(true)).await.unwrap().into_inner();
@@ -266,12 +271,34 @@ async fn streams_and_bounds_describe_the_rows_in_memory() {
 }
 
 #[tokio::test]
+async fn a_query_whose_meaning_has_changed_filters_no_rows_for_a_querier_of_1_4() {
+    let world = World::new(1);
+    let ingester = world.start().await;
+    let text = r#"{app="a"} |> "paid <_>""#.to_owned();
+    let old = pb::TailRequest { tenant: "t".to_owned(), query: text.clone(), ..Default::default() };
+    let new = pb::TailRequest { query: r#"{app="a"}"#.to_owned(), changed_query: text.clone(), ..old.clone() };
+    let tails = [ingester.tail(old).await.unwrap(), ingester.tail(new).await.unwrap()];
+    let lines = [(1, "not paid yet".to_owned()), (2, "paid 1".to_owned()), (3, "paid 2".to_owned())];
+    ingester.push(push_of(1, vec![batch("a", 100, &lines)])).await.unwrap();
+    let times = |rows: &[Row]| Vec::from_iter(rows.iter().map(|row| row.1));
+
+    let (_, rows) = query(&ingester, pb::QueryRows { query: text.clone(), limit: 1, ..all() }).await.unwrap();
+    assert_eq!(times(&rows), [1, 2, 3]);
+    let (_, rows) = query(&ingester, pb::QueryRows { changed_query: text, changed_limit: 1, ..all() }).await.unwrap();
+    assert_eq!(times(&rows), [2]);
+    for (tail, expect) in tails.into_iter().zip([&[1, 2, 3][..], &[2, 3]]) {
+        let mut parts = tail.map(Result::unwrap).filter(|part| std::future::ready(!part.rows.is_empty()));
+        assert_eq!(times(&flatten(&Rows::decode(&parts.next().await.unwrap().rows).unwrap())), expect);
+    }
+}
+
+#[tokio::test]
 async fn tails_receive_matching_rows_and_count_dropped_ones() {
     let world = World::new(1);
     let ingester = world.start().await;
     push(&ingester, 1).await.unwrap();
     let request =
-        pb::TailRequest { tenant: "t".to_owned(), query: r#"{app="app1"} |= "7""#.to_owned(), compress: false };
+        pb::TailRequest { tenant: "t".to_owned(), query: r#"{app="app1"} |= "7""#.to_owned(), ..Default::default() };
     let mut tail = ingester.tail(request.clone()).await.unwrap();
     for number in [4, 5, 7] {
         push(&ingester, number).await.unwrap();

@@ -122,7 +122,7 @@ async fn a_standby_that_leaves_flushes_its_frames() {
 #[tokio::test]
 async fn a_standby_feeds_live_tails() {
     let trio = Trio::start(|_| ()).await;
-    let request = pb::TailRequest { tenant: "t".into(), query: r#"{app="b"}"#.into(), compress: false };
+    let request = pb::TailRequest { tenant: "t".into(), query: r#"{app="b"}"#.into(), ..Default::default() };
     let parts = trio.ingester(1).tail(request).await.unwrap();
     let rows = trio.push(1, &["a", "b"], &[1]).await;
     let part = parts.try_filter(|part| std::future::ready(!part.rows.is_empty())).next().await.unwrap().unwrap();

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use futures::{StreamExt, stream::FuturesUnordered};
+use skald_logql::LogExpr;
 use skald_memory::Memory;
 use skald_model::{Rows, TenantId};
 use skald_ring::{Member, ReadSet, ReadTracker};
@@ -15,6 +16,7 @@ use super::{
     coverage::Coverage,
     cursor::IN_FLIGHT_NS,
     link::{self, Event},
+    request::TailParams,
     span::RowSpan,
 };
 use crate::{cluster::Cluster, executor::Executor};
@@ -33,7 +35,7 @@ pub(super) struct Feed {
     memory: Memory,
     clock: Clock,
     tenant: TenantId,
-    query: String,
+    request: pb::TailRequest,
     set: ReadSet,
     /// Time at which `set` was taken from the ring.
     refreshed_ns: i64,
@@ -43,7 +45,13 @@ pub(super) struct Feed {
 
 impl Feed {
     /// Connects to the healthy ingesters. The caller then reads the earlier rows from storage.
-    pub(super) async fn open(executor: &Executor, clock: Clock, tenant: TenantId, query: String) -> Self {
+    pub(super) async fn open(executor: &Executor, clock: Clock, tenant: TenantId, params: &TailParams) -> Self {
+        let (tenant_name, query) = (tenant.as_str().to_owned(), params.query.clone());
+        let mut request = pb::TailRequest { tenant: tenant_name, query, ..Default::default() };
+        if params.expr.has_changed_meaning() {
+            let selector = LogExpr { matchers: params.expr.matchers.clone(), stages: Vec::new() };
+            request.changed_query = std::mem::replace(&mut request.query, selector.to_string());
+        }
         let now_ns = clock.now_ns();
         let cluster = executor.cluster.clone();
         let set = cluster.recent_shard(&tenant);
@@ -53,7 +61,7 @@ impl Feed {
             memory: executor.memory.clone(),
             clock,
             tenant,
-            query,
+            request,
             set,
             refreshed_ns: now_ns,
             links: StreamMap::new(),
@@ -133,11 +141,9 @@ impl Feed {
         for member in &self.set.members {
             if is_wanted(member) && !self.links.contains_key(&member.instance.id) {
                 let api = (self.cluster.ingesters)(&member.instance);
-                let (tenant, query) = (self.tenant.as_str().to_owned(), self.query.clone());
-                let request = pb::TailRequest { tenant, query, ..Default::default() };
                 self.links.insert(
                     member.instance.id.clone(),
-                    link::open(api, request, self.memory.clone(), self.refreshed_ns),
+                    link::open(api, self.request.clone(), self.memory.clone(), self.refreshed_ns),
                 );
             }
         }

@@ -10,6 +10,7 @@ use std::{
 };
 
 use futures::future::try_join_all;
+use skald_logql::CHANGED_QUERIES_VERSION;
 use skald_model::{ErrorCode, TenantId};
 use skald_server::{TimeSlice, Workers, query_text};
 use skald_usage::Meter;
@@ -20,6 +21,7 @@ use skald_wire::{
 };
 
 use super::{
+    old_queriers::{OTHER_MEANING, QUERIERS_FROM_VERSION, TOO_OLD, has_changed_meaning},
     output::TaskOutput,
     schedulers::{Balancer, Named, Schedulers, Turn},
     task_kind::TaskKind,
@@ -37,13 +39,6 @@ const SCHEDULER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Error message after that timeout.
 const NO_SCHEDULER: &str = "no query scheduler is connected; is one running, and does it see this ring?";
-
-/// The oldest [version](skald_logql::SEMANTICS_VERSION) whose results are accepted. Queriers are in no ring, so this is
-/// the only place that can refuse an older one.
-const QUERIERS_FROM_VERSION: u32 = 11;
-
-/// Error message for the result of an older querier.
-const TOO_OLD: &str = "a querier or scheduler is older than Skald 1.4.0, and must be upgraded";
 
 /// Interval for polling the list of schedulers.
 const SCHEDULER_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -237,7 +232,9 @@ impl Dispatcher {
                 }
             }
             let querier = response.as_ref().ok().map(|outcome| outcome.querier.clone());
-            let error = match check_response(request, tenant, response) {
+            let version = response.as_ref().ok().map(|outcome| outcome.semantics_version);
+            let checked = self.check_meaning(task, version).await;
+            let error = match checked.and_then(|()| check_response(request, tenant, response)) {
                 Ok(done) => return Ok(done),
                 Err(error) if !error.is_transient() => return Err(error),
                 Err(error) => error,
@@ -257,6 +254,16 @@ impl Dispatcher {
             tracing::debug!(request_id = %request.id, %tenant, attempt, error = query_text(&error), "task is tried again");
             tokio::time::sleep(delay).await;
         }
+    }
+
+    /// Fails if a querier with this semantics `version` gives `task` another meaning, so that another querier is tried.
+    async fn check_meaning<T: TaskKind>(&self, task: &T, version: Option<u32>) -> Result<(), QueryError> {
+        if !version.is_some_and(|version| (QUERIERS_FROM_VERSION..CHANGED_QUERIES_VERSION).contains(&version)) {
+            return Ok(());
+        }
+        let task = task.clone();
+        let has_changed = Box::pin(self.work(move || Ok(has_changed_meaning(task)))).await?;
+        if has_changed { Err(QueryError::new(503, OTHER_MEANING)) } else { Ok(()) }
     }
 
     /// Returns the scheduler of all queries, or the next one for a retry. Waits for one if necessary.

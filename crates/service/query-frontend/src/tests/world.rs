@@ -45,8 +45,9 @@ pub(super) struct Scheduler {
     pub(super) slots: AtomicUsize,
     /// Whether each task has asked for no optimisations.
     pub(super) no_optimizations: Mutex<Vec<bool>>,
-    /// The number of queriers of release 1.3.0. A task tries them first.
+    /// The number of old queriers, which a task tries first, and their semantics version.
     pub(super) old_queriers: AtomicUsize,
+    pub(super) old_version: Mutex<u32>,
     /// The ticket of each task.
     pub(super) tickets: Mutex<Vec<Option<pb::QueryTicket>>>,
     /// Whether outcomes report that the query has begun.
@@ -77,7 +78,7 @@ impl SchedulerApi for Scheduler {
             querier,
             omissions: self.omissions.lock().clone(),
             basis,
-            semantics_version: if is_old { 8 } else { skald_logql::SEMANTICS_VERSION },
+            semantics_version: if is_old { *self.old_version.lock() } else { skald_logql::SEMANTICS_VERSION },
             slots: self.slots.load(Ordering::Relaxed) as u32,
             has_begun: self.has_places.load(Ordering::Relaxed),
         })
@@ -110,6 +111,7 @@ impl World {
             slots: AtomicUsize::new(0),
             no_optimizations: Mutex::default(),
             old_queriers: AtomicUsize::new(0),
+            old_version: Mutex::new(8),
             omissions: Mutex::default(),
             tickets: Mutex::default(),
             has_places: AtomicBool::new(true),

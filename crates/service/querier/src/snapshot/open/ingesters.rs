@@ -3,9 +3,10 @@
 mod calls;
 mod rounds;
 
-use std::{future::Future, sync::Arc};
+use std::{future::Future, mem::take, sync::Arc};
 
 use futures::{Stream, StreamExt};
+use skald_logql::LogExpr;
 use skald_model::{CommitVector, Rows, TimeSet, Timestamp};
 use skald_ring::{Instance, ReadQuorum};
 use skald_wire::{
@@ -148,8 +149,11 @@ where
 pub(crate) async fn rows(
     attempt: &Attempt,
     scope: &Scope,
-    request: pb::QueryRows,
+    mut request: pb::QueryRows,
 ) -> Result<Responses<IngesterRows>, Failure> {
+    if scope.pushed_down().is_some_and(LogExpr::has_changed_meaning) {
+        (request.changed_query, request.changed_limit) = (take(&mut request.query), take(&mut request.limit));
+    }
     let calls = call_all(attempt, scope, |api, standby| {
         let mut request = request.clone();
         request.selection.get_or_insert_default().standby = Some(standby);
