@@ -13,7 +13,8 @@ const HEAD: &str = "\
 
 To learn what becomes of a key in Loki's configuration, run `skald -config.file=loki.yaml -verify-config`, or look it up
 here. This page lists the keys that Skald renames, rejects or ignores. Keys with the same name and meaning are in
-[Configuration](configuration.md). A key that is on neither page is an error.
+[Configuration](configuration.md). The two pages cover Loki 3.7 and 4.0. A key that is on neither stops the start: correct
+its spelling, or remove it if it belongs to a newer Loki.
 
 ## Keys that are read under another name
 

@@ -3,7 +3,7 @@
 
 use yaml_serde::Value;
 
-use crate::{Backend, Role, keys::schema, load_tests::load};
+use crate::{Backend, Config, Problem, Role, keys::schema, load_tests::load, overrides};
 
 /// The setting at `path` after loading `flags` and `file`.
 fn setting(flags: &str, file: &str, path: &str) -> Value {
@@ -234,6 +234,69 @@ fn replaced_keys_warn_with_their_replacement() {
         let warnings: Vec<String> = loaded.warnings.iter().map(ToString::to_string).collect();
         assert_eq!(warnings.len(), usize::from(!expect.is_empty()), "{file}: {warnings:?}");
         assert!(warnings.iter().all(|warning| warning.contains(expect)), "{file}: {warnings:?}");
+    }
+}
+
+/// The last column is part of the warning. Without one, the key is only counted.
+#[test]
+fn keys_of_loki_3_7_and_4_get_their_notice_in_files_flags_and_overrides() {
+    let rows = "
+        limits_config.max_push_size                          50MB   distributor.max-push-size                 max_recv_msg_size
+        limits_config.delegate_stream_limits_enabled         true   limits.delegate-stream-limits-enabled
+        limits_config.stream_first_execution_enabled         true   querier.stream-first-execution-enabled
+        limits_config.max_scan_task_parallelism              4      limits.max-scan-task-parallelism
+        limits_config.shard_streams.max_shard_count          16     shard-streams.max-shard-count
+        limits_config.shard_streams.limits_service_stream_sharding_rate_window 1m shard-streams.limits-service-stream-sharding-rate-window
+        logline.query.enabled                                true   logline-query.enabled
+        logline.builder.kafka.client_id                      a      logline-builder.kafka.client-id
+        compactor.deletion_ignore_missing_chunks             true   compactor.deletion-ignore-missing-chunks
+        distributor.otlp_config.defer_attribute_expansion    true   distributor.otlp.defer-attribute-expansion
+        common.ring.replication_factor                       2      replication-factor                        common.replication_factor
+        memberlist.cas_retry_max_backoff                     5s     memberlist.cas-retry-max-backoff
+        memberlist.local_state_cache_enabled                 true   memberlist.local-state-cache-enabled
+        server.enable_open_metrics_text_created_samples      true   server.enable-open-metrics-text-created-samples
+        server.tls_curve_preferences                         X25519 server.tls-curve-preferences              P-256
+        storage_config.azure.http_config.tls_ca_path         /ca    azure.http.tls-ca-path                    SSL_CERT_FILE
+        common.storage.azure.http_config.insecure_skip_verify true  common.storage.azure.http.insecure-skip-verify verified
+        storage_config.object_store.azure.http_config.tls_key_path /k object-store.azure.http.tls-key-path    certificate
+        storage_config.object_store.azure.http_config.tls_handshake_timeout 5s object-store.azure.tls-handshake-timeout
+        common.storage.object_store.azure.http_config.max_idle_connections 9 common.storage.object-store.azure.max-idle-connections";
+    for row in rows.trim().lines() {
+        let words: Vec<&str> = row.split_whitespace().collect();
+        let (key, value, flag, warning) = (words[0], words[1], words[2], words.get(3));
+        let nested = |key: &str| key.rsplit('.').fold(value.to_owned(), |inner, key| format!("{{{key}: {inner}}}"));
+        let is_right = |warnings: &[Problem]| match warning {
+            Some(text) => warnings.len() == 1 && warnings[0].text.contains(text),
+            None => warnings.is_empty(),
+        };
+        for (flags, file) in
+            [("-config.file=c.yaml".to_owned(), nested(key)), (format!("-{flag}={value}"), String::new())]
+        {
+            let loaded = load(&flags, &file).unwrap_or_else(|error| panic!("{flags} {file}: {error}"));
+            assert!(is_right(&loaded.warnings), "{flags} {file}: {:?}", loaded.warnings);
+            assert_eq!(loaded.harmless.len(), usize::from(warning.is_none()), "{flags} {file}");
+        }
+        if let Some(limit) = key.strip_prefix("limits_config.") {
+            let file = nested(&format!("overrides.fake.{limit}"));
+            let (_, warnings) = overrides::parse("o.yaml", &file, &Config::default()).unwrap();
+            assert!(is_right(&warnings), "{file}: {warnings:?}");
+        }
+    }
+    load("-use-thanos-objstore=false", "").unwrap();
+}
+
+#[test]
+fn an_unknown_key_may_be_newer() {
+    let in_overrides = |text| overrides::parse("o.yaml", text, &Config::default()).unwrap_err().to_string();
+    for error in [
+        load("-config.file=c.yaml", "distributor: {pack_streams: true}").unwrap_err(),
+        load("-config.file=c.yaml", "limits_config: {max_query_serie: 1}").unwrap_err(),
+        load("-config.file=c.yaml", "storage_config: {azure: {http_config: {tsl_ca_path: /c}}}").unwrap_err(),
+        load("-distributor.pack-streams", "").unwrap_err(),
+        in_overrides("overrides: {a: {max_query_intermediate_series: 1}}"),
+        in_overrides("policies: {}"),
+    ] {
+        assert!(error.contains("unknown key") && error.contains("may be newer than this Skald"), "{error}");
     }
 }
 

@@ -28,7 +28,7 @@ use crate::{
         ineffective::{Context, classify},
         leaf::Leaf,
         schema,
-        walk::Walk,
+        walk::{MAY_BE_NEWER, Walk},
     },
     leaves::{Locations, in_order, with_leaves},
     short_period_warning,
@@ -84,7 +84,7 @@ pub fn parse_change(
         } else if let Some((_, reason)) = FOREIGN.iter().find(|(name, _)| *name == block) {
             reader.warnings.push(Problem::new(location, format!("{block} has no effect: {reason}")));
         } else {
-            let text = format!("unknown key '{block}', expected '{DEFAULTS}' or '{OVERRIDES}'");
+            let text = format!("unknown key '{block}', expected '{DEFAULTS}' or '{OVERRIDES}'. {MAY_BE_NEWER}");
             reader.walk.problems.push(Problem::new(location, text));
         }
     }

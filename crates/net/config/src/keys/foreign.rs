@@ -189,6 +189,7 @@ const MESSAGES: &str = "gRPC messages between components have a fixed limit of 1
 const VARIANTS: &str = "queries with variants() are rejected";
 const ONE_ENGINE: &str = "Skald has only one query engine";
 const FILTERS: &str = "every segment has built-in text filters, so no bloom filters need to be built";
+const FULL_TEXT: &str = "every segment has built-in text filters, so no separate full-text index is needed";
 const RECORDED: &str = "recorded samples wait in ruler-wal below common.path_prefix, up to 256MB for each receiver";
 const GOSSIP: &str = "processes find each other in the ring, see memberlist.join_members and common.ring.kvstore";
 

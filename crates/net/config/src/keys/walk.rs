@@ -8,6 +8,10 @@ use crate::{
     store::NamedStore,
 };
 
+/// The end of every message about an unknown key.
+pub(crate) const MAY_BE_NEWER: &str =
+    "If the key is correct, it may be newer than this Skald, which knows Loki's keys up to 4.0: remove it";
+
 /// The state and results of traversing one file.
 pub(crate) struct Walk<'a> {
     schema: &'a Value,
@@ -184,9 +188,9 @@ pub(crate) fn unknown(schema: &Value, written: &[String], ours: &[String]) -> St
     }
     let suggestion = match nearest::nearest(last, known.into_iter()) {
         Some(candidate) => format!(", did you mean '{candidate}'?"),
-        None => only_block_of(schema, last).map(|block| format!(", it belongs in '{block}'")).unwrap_or_default(),
+        None => only_block_of(schema, last).map_or(".".to_owned(), |block| format!(", it belongs in '{block}'.")),
     };
-    format!("unknown key '{}'{suggestion}", written.join("."))
+    format!("unknown key '{}'{suggestion} {MAY_BE_NEWER}", written.join("."))
 }
 
 /// Returns the block that has a setting `name`, if just one does.

@@ -2,6 +2,9 @@
 
 use super::{CONSTANT, Foreign, harmless, replaced};
 
+const TLS: &str = "Azure's certificate is always verified for its host name, and no client certificate is sent; to trust \
+a private CA, set the environment variable SSL_CERT_FILE";
+
 pub(super) const KEYS: &[Foreign] = &[
     replaced(
         "storage_config.azure.active_directory_endpoint",
@@ -15,4 +18,11 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("storage_config.azure.max_retry_delay", CONSTANT),
     harmless("storage_config.azure.request_timeout", CONSTANT),
     harmless("storage_config.azure.max_retries", CONSTANT),
+    replaced("storage_config.azure.http_config.insecure_skip_verify", TLS).unless(&["false"]),
+    replaced("storage_config.azure.http_config.tls_*", TLS),
+    harmless("storage_config.azure.http_config.tls_handshake_timeout", CONSTANT),
+    harmless("storage_config.azure.http_config.idle_conn_timeout", CONSTANT),
+    harmless("storage_config.azure.http_config.response_header_timeout", CONSTANT),
+    harmless("storage_config.azure.http_config.expect_continue_timeout", CONSTANT),
+    harmless("storage_config.azure.http_config.max_*", CONSTANT),
 ];

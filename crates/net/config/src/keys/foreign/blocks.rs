@@ -1,8 +1,8 @@
 //! Whole blocks and top-level keys.
 
 use super::{
-    AGGREGATES, CACHE, CONSTANT, Condition, FILTERS, Foreign, MESSAGES, NO_KAFKA, OVERRIDES, PATTERNS, dangerous,
-    harmless, replaced,
+    AGGREGATES, CACHE, CONSTANT, Condition, FILTERS, FULL_TEXT, Foreign, MESSAGES, NO_KAFKA, OVERRIDES, PATTERNS,
+    dangerous, harmless, replaced,
 };
 
 pub(super) const KEYS: &[Foreign] = &[
@@ -19,6 +19,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("bloom_build", FILTERS),
     harmless("bloom_gateway", FILTERS),
     harmless("bloom_compactor", FILTERS),
+    harmless("logline", FULL_TEXT),
     replaced("pattern_ingester.metric_aggregation.enabled", AGGREGATES).unless(&["false"]),
     harmless("pattern_ingester", PATTERNS),
     harmless("analytics", "Skald sends no usage reports"),
@@ -55,6 +56,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("ingester_rf1_client", NO_KAFKA),
     harmless("index_gateway", "index gateways use the common ring, and need no settings"),
     harmless("compactor_grpc_client", MESSAGES),
+    harmless("compactor_client", "delete requests are read from the catalog, and not from the compactor"),
     harmless("tracing", "traces are exported when the environment has OTEL_EXPORTER_OTLP_ENDPOINT"),
     replaced("no_auth_tenant", "without auth_enabled everything belongs to the tenant fake").unless(&["fake"]),
     harmless("runtime_config.period", OVERRIDES).unless(&["10s"]),

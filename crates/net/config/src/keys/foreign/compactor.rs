@@ -25,6 +25,10 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("compactor.backup_delete_request_store_db_type", DELETES),
     harmless("compactor.deletion_marker_object_store_prefix", DELETES),
     harmless("compactor.delete_batch_size", CONSTANT),
+    harmless(
+        "compactor.deletion_ignore_missing_chunks",
+        "there are no chunks; for lost objects, see `skaldctl bucket repair`",
+    ),
     harmless("compactor.delete_max_interval", "a delete request is not cut into intervals"),
     replaced("compactor.deletion_mode", "see limits_config.deletion_mode"),
     harmless("compactor.max_compaction_parallelism", CONSTANT),

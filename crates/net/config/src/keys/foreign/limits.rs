@@ -1,8 +1,8 @@
 //! `limits_config`.
 
 use super::{
-    AGGREGATES, CONSTANT, Foreign, LATER, NO_KAFKA, ONE_ENGINE, OVERRIDES, PARALLEL, PATTERNS, RECORDED, VARIANTS,
-    harmless, replaced,
+    AGGREGATES, CONSTANT, FULL_TEXT, Foreign, LATER, NO_KAFKA, ONE_ENGINE, OVERRIDES, PARALLEL, PATTERNS, RECORDED,
+    VARIANTS, harmless, replaced,
 };
 
 const FAIR: &str = "queriers serve the tenants in turn, see limits_config.max_query_parallelism";
@@ -10,6 +10,8 @@ const FAIR: &str = "queriers serve the tenants in turn, see limits_config.max_qu
 pub(super) const KEYS: &[Foreign] = &[
     replaced("limits_config.max_streams_per_user", "see limits_config.max_global_streams_per_user"),
     harmless("limits_config.use_owned_stream_count", CONSTANT),
+    harmless("limits_config.delegate_stream_limits_enabled", CONSTANT),
+    replaced("limits_config.max_push_size", "see distributor.max_recv_msg_size, which applies to all tenants"),
     replaced(
         "limits_config.allow_structured_metadata",
         "structured metadata is always allowed, see limits_config.max_structured_metadata_size",
@@ -74,6 +76,8 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("limits_config.shard_streams.time_sharding_enabled", "lines are accepted in any order"),
     harmless("limits_config.shard_streams.time_sharding_ignore_recent", "lines are accepted in any order"),
     harmless("limits_config.shard_streams.logging_enabled", CONSTANT),
+    harmless("limits_config.shard_streams.max_shard_count", CONSTANT),
+    harmless("limits_config.shard_streams.limits_service_*", "there is no separate service for limits"),
     replaced("limits_config.allow_deletes", "see limits_config.deletion_mode"),
     harmless("limits_config.per_tenant_override_period", OVERRIDES),
     replaced("limits_config.ruler_tenant_shard_size", "all rulers share the groups of every tenant").unless(&["0"]),
@@ -102,7 +106,11 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("limits_config.pattern_rate_threshold", PATTERNS),
     harmless("limits_config.bloom_*", "every segment holds text filters"),
     harmless("limits_config.dataobj_*", "segments are the only format"),
+    harmless("limits_config.sort_schema", "segments are the only format"),
+    harmless("limits_config.logline_*", FULL_TEXT),
     harmless("limits_config.debug_engine_*", ONE_ENGINE),
+    harmless("limits_config.max_scan_task_parallelism", ONE_ENGINE),
+    harmless("limits_config.stream_first_execution_enabled", ONE_ENGINE),
     harmless("limits_config.engine_results_cache_time_bucket_interval", ONE_ENGINE),
     replaced("limits_config.enable_multi_variant_queries", VARIANTS).unless(&["false"]),
     replaced("limits_config.enforce_metric_name", "a stream needs no label __name__").unless(&["false"]),

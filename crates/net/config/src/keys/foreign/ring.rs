@@ -55,6 +55,8 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("memberlist.watch_prefix_buffer_size", CONSTANT),
     harmless("memberlist.propagation_delay_tracker", CONSTANT),
     harmless("memberlist.notify_interval", CONSTANT),
+    harmless("memberlist.cas_retry_*", CONSTANT),
+    harmless("memberlist.local_state_cache_enabled", CONSTANT),
     replaced("memberlist.cluster_label_verification_disabled", "memberlist.cluster_label is always verified")
         .unless(&["false"]),
     harmless("memberlist.min_join_backoff", CONSTANT),

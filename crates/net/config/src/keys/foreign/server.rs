@@ -23,6 +23,11 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("server.http_server_write_timeout", "see limits_config.query_timeout"),
     replaced("server.tls_cipher_suites", CIPHERS),
     replaced(
+        "server.tls_curve_preferences",
+        "the key exchanges are X25519MLKEM768, X25519, P-256 and P-384; SKALD_TLS_POST_QUANTUM=false turns off the first",
+    ),
+    harmless("server.enable_open_metrics_text_created_samples", "/metrics has no _created samples"),
+    replaced(
         "cluster_tls.insecure_skip_verify",
         "certificates are always verified: set cluster_tls.server_name to a name that is in the certificate of every \
          process",

@@ -15,6 +15,7 @@ pub(super) const KEYS: &[Foreign] = &[
         "distributor.otlp_config",
         "limits_config.otlp_config.resource_attributes, with ignore_defaults: true, says which are index labels",
     ),
+    harmless("distributor.otlp_config.defer_attribute_expansion", CONSTANT),
     replaced("distributor.tenant_topic.enabled", NOT_TO_KAFKA).unless(&["false"]),
     harmless("distributor.tenant_topic", NO_KAFKA),
     harmless("distributor.dataobj_tee", NO_KAFKA),
