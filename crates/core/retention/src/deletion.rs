@@ -63,13 +63,31 @@ impl Deletion {
     /// # Errors
     /// When the query is invalid.
     pub fn new(query: &str, from: Timestamp, through: Timestamp) -> Result<Self, DeletionError> {
+        Self::with_naming(query, from, through, Pipeline::keeping_removed_names)
+    }
+
+    /// Like [`Deletion::new`], for a request of Loki 4.0, in which a removed label frees its name as in a query.
+    ///
+    /// # Errors
+    /// When the query is invalid.
+    pub fn freeing_removed_names(query: &str, from: Timestamp, through: Timestamp) -> Result<Self, DeletionError> {
+        // Without stages it joins no screen, which would name labels as other requests do.
+        Ok(Self { stages: Vec::new(), ..Self::with_naming(query, from, through, std::convert::identity)? })
+    }
+
+    fn with_naming(
+        query: &str,
+        from: Timestamp,
+        through: Timestamp,
+        naming: fn(Pipeline) -> Pipeline,
+    ) -> Result<Self, DeletionError> {
         let mut stages = Vec::new();
         let (matchers, pipeline) = match limited(cost::COMPILING, || parse_stored(query)) {
             Ok(Err(error)) if error.message.contains(TOO_LARGE) => (Vec::new(), Some(Err(TOO_LARGE_LIMIT))),
             Ok(log) => {
                 let mut log = log?;
                 log.let_errors_pass_addresses();
-                let pipeline = if log.stages.is_empty() { None } else { Some(compile(&log, through)?) };
+                let pipeline = if log.stages.is_empty() { None } else { Some(compile(&log, through, naming)?) };
                 if matches!(pipeline, Some(Ok(_))) {
                     stages = log.stages;
                 }
@@ -263,8 +281,12 @@ fn ranges_among(range: Range<usize>, candidates: Option<&[u32]>) -> impl Iterato
     single.chain(candidates.is_none().then_some(range))
 }
 
-fn compile(log: &LogExpr, now: Timestamp) -> Result<Result<Pipeline, TooCostly>, QueryError> {
-    match limited(cost::COMPILING, || Pipeline::compile(log, now).map(Pipeline::keeping_removed_names)) {
+fn compile(
+    log: &LogExpr,
+    now: Timestamp,
+    naming: fn(Pipeline) -> Pipeline,
+) -> Result<Result<Pipeline, TooCostly>, QueryError> {
+    match limited(cost::COMPILING, || Pipeline::compile(log, now).map(naming)) {
         Ok(Err(error)) if error.to_string().contains(TOO_LARGE) => Ok(Err(TOO_LARGE_LIMIT)),
         Ok(compiled) => compiled.map(Ok),
         Err(limit) => Ok(Err(limit)),

@@ -27,6 +27,12 @@ pub enum ImportError {
     /// A period in the requested time has an index that cannot be read.
     #[error("a period of schema_config has {0}: exclude it with --from or --to")]
     UnsupportedIndex(String),
+    /// No period has an index file, whatever the scope of the import. The store is most likely not the one that Loki uses.
+    #[error(
+        "there is no index of Loki's in {0}: check that --config has the storage and schema settings that Loki runs \
+         with, or name a folder with --loki-folder"
+    )]
+    NoIndex(String),
     /// Skald's ingesters hold rows that the import must compare with Loki's, and do not flush them.
     #[error("{0}")]
     Unflushed(String),

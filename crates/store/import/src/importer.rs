@@ -101,7 +101,7 @@ impl Importer {
 
     async fn attempt(&mut self, table: &mut Table<'_>, state: &mut DayState) -> Result<()> {
         let context = self.context.clone();
-        let plan = plan_day(&context, &self.cache, table).await?;
+        let plan = plan_day(&context, &self.cache, self.committer.refresh().await?, table).await?;
         state.plans.get_or_insert_with(|| plan.tenants.clone());
         state.attempts += 1;
 

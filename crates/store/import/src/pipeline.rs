@@ -6,6 +6,7 @@
 mod batches;
 mod commit;
 mod decode;
+mod deletes;
 mod fetch;
 mod pack;
 

@@ -12,6 +12,7 @@ mod slicer;
 use std::{collections::BTreeMap, sync::Arc};
 
 use futures::{StreamExt, TryStreamExt, stream};
+use skald_catalog::Content;
 use skald_loki_bucket::chunk_labels;
 use skald_model::{Labels, TenantId, Timestamp};
 use skald_runtime::blocking;
@@ -57,13 +58,18 @@ pub(crate) struct TenantPlan {
 }
 
 /// Reads the day's index files and journal, and plans the rest.
-pub(crate) async fn plan_day(context: &Arc<Context>, cache: &Arc<ChunkCache>, table: &mut Table<'_>) -> Result<Plan> {
+pub(crate) async fn plan_day(
+    context: &Arc<Context>,
+    cache: &Arc<ChunkCache>,
+    content: Arc<Content>,
+    table: &mut Table<'_>,
+) -> Result<Plan> {
     let (mut sorter, indexed_at) = scan::read_table(context, table).await?;
     if !context.settings.recheck {
         sorter = journal::load(context, table.day, sorter).await?;
     }
     let (own_context, day) = (context.clone(), table.day);
-    let mut join = blocking(move || Join::new(own_context, day, sorter)).await??;
+    let mut join = blocking(move || Join::new(own_context, content, day, sorter)).await??;
     let mut labelled = Vec::new();
     loop {
         let unlabelled;

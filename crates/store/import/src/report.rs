@@ -52,8 +52,11 @@ pub struct ChunkCounts {
     pub pending_bytes: u64,
     /// Skipped, because an earlier run imported them.
     pub imported_before: u64,
-    /// Skipped, because Loki's or Skald's retention has expired them.
+    /// Skipped, because Loki's retention has expired them.
     pub expired: u64,
+    /// Chunks with requested lines that Loki keeps, and that Skald's retention hides or removes. Such a chunk may be
+    /// pending or imported before as well.
+    pub past_skald_retention: u64,
     /// Skipped, because they are outside the requested time.
     pub out_of_range: u64,
 }
@@ -69,6 +72,8 @@ pub struct LineCounts {
     pub present: u64,
     /// Dropped by a delete request of Loki or Skald.
     pub deleted: u64,
+    /// Those of `deleted` that only one of Loki 3.7 and 4.0 would delete. The other version still shows them.
+    pub deleted_by_one_version: u64,
 }
 
 /// Report on one tenant's day.
@@ -117,6 +122,7 @@ impl AddAssign for ChunkCounts {
         self.pending_bytes += other.pending_bytes;
         self.imported_before += other.imported_before;
         self.expired += other.expired;
+        self.past_skald_retention += other.past_skald_retention;
         self.out_of_range += other.out_of_range;
     }
 }
@@ -127,5 +133,6 @@ impl AddAssign for LineCounts {
         self.duplicates += other.duplicates;
         self.present += other.present;
         self.deleted += other.deleted;
+        self.deleted_by_one_version += other.deleted_by_one_version;
     }
 }

@@ -22,6 +22,9 @@ pub struct Settings {
     pub tenants: BTreeSet<TenantId>,
     /// Half-open time range to import.
     pub times: TimeRange,
+    /// The time from which `times` was computed. Retention is applied as of this time, so a range of the last 30 days
+    /// stays within a period of 30 days however long the import takes.
+    pub started_at: Timestamp,
     /// Matchers that a stream must satisfy.
     pub selector: Vec<Matcher>,
     /// Days that belong to this process.
@@ -38,10 +41,11 @@ pub struct Settings {
 
 impl Settings {
     /// Settings that import everything.
-    pub fn new(temp_dir: PathBuf) -> Self {
+    pub fn new(temp_dir: PathBuf, started_at: Timestamp) -> Self {
         Self {
             tenants: BTreeSet::new(),
             times: (Timestamp::MIN, Timestamp::MAX),
+            started_at,
             selector: Vec::new(),
             share: Share::ALL,
             dry_run: false,

@@ -13,7 +13,8 @@ use crate::values::{self, Moment};
 #[derive(Debug, Subcommand)]
 pub(crate) enum ImportCommand {
     /// Backfill the lines of a Loki bucket into Skald's bucket, newest day first, while both servers run. Run it again
-    /// to resume or to import new lines. Exits with 1 if objects are corrupt or --verify finds a difference
+    /// to resume or to import new lines. Exits with 1 if objects are corrupt, Skald's retention leaves out lines that
+    /// Loki keeps, or --verify finds a difference
     Loki(Box<ImportLokiArgs>),
 }
 

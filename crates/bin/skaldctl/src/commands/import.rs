@@ -34,7 +34,8 @@ const FLUSH_MARGIN: Duration = Duration::from_mins(1);
 /// Runs `import loki`.
 ///
 /// # Errors
-/// If a configuration is invalid, a bucket fails, objects are damaged, or the verification finds a difference.
+/// If a configuration is invalid, a bucket fails, objects are damaged, Skald's retention leaves out lines that Loki
+/// keeps, or the verification finds a difference.
 pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &ImportLokiArgs) -> anyhow::Result<()> {
     limit_arenas();
     let config = bucket::config(&args.bucket)?;
@@ -67,7 +68,7 @@ pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &ImportLok
     progress.finish();
     let requests = outcome?;
 
-    let (days, damaged) = report.lock().finish(&requests, u64::from(args.commit_kb) * 1000)?;
+    let (days, failures) = report.lock().finish(&requests, u64::from(args.commit_kb) * 1000)?;
     if args.to.is_none() && days.iter().any(|day| day.times.1 > times.1) {
         let to = rfc3339_millis(times.1.0, &session.zone);
         session.notes.print(&format!(
@@ -75,9 +76,11 @@ pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &ImportLok
         ));
     }
     if args.verify {
-        verify::run(server, args, &days, times).await?;
+        // The failures are the likely cause of a difference.
+        let explain = |_: &anyhow::Error| failures.iter().for_each(|failure| notes::print(failure));
+        verify::run(server, args, &days, times).await.inspect_err(explain)?;
     }
-    ensure!(damaged == 0, "{damaged} of Loki's objects are missing or damaged; everything else is imported");
+    ensure!(failures.is_empty(), failures.join("\n"));
     Ok(())
 }
 
@@ -108,6 +111,7 @@ fn settings(session: &Session, args: &ImportLokiArgs, config: &Config) -> anyhow
     Ok(Settings {
         tenants: args.tenants.iter().cloned().collect(),
         times,
+        started_at: Timestamp(session.now),
         selector: selector.map_err(|error| usage(format!("--selector: {error}")))?.unwrap_or_default(),
         share: args.share,
         dry_run: args.dry_run,

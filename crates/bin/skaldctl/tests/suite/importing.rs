@@ -68,6 +68,32 @@ async fn damage_is_named_and_fails_the_run() {
 }
 
 #[tokio::test]
+async fn only_lines_that_loki_keeps_and_skald_would_not_fail_the_run() {
+    let (folder, _) = folders();
+    let retention = "compactor: {retention_enabled: true}\nruntime_config: {file: overrides.yaml}\n";
+    fs::write(folder.path().join("overrides.yaml"), "overrides: {acme: {retention_period: 7d}}").unwrap();
+    let skald = format!("{retention}storage_config: {{filesystem: {{directory: skald}}}}");
+    fs::write(folder.path().join("skald.yaml"), skald).unwrap();
+    let loki = fs::read_to_string(folder.path().join("loki.yaml")).unwrap();
+    fs::write(folder.path().join("expiring.yaml"), format!("{retention}{loki}")).unwrap();
+    for (args, code, counts) in [
+        ("--config=loki.yaml --dry-run", 1, "0 past Loki's retention, 2 past Skald's"),
+        ("--config=loki.yaml", 1, "0 past Loki's retention, 2 past Skald's"),
+        ("--config=loki.yaml --from=2024-10-05", 1, "0 past Loki's retention, 1 past Skald's"),
+        ("--config=loki.yaml --from=now-7d", 0, "lists no stream"),
+        ("--config=loki.yaml --tenants=beta", 0, "0 past Loki's retention, 0 past Skald's"),
+        ("--config=expiring.yaml", 0, "2 past Loki's retention, 0 past Skald's"),
+    ] {
+        let line = format!("import loki --expand-env --config.file=skald.yaml {args}");
+        let mut command = command(&Vec::from_iter(line.split(' ')));
+        command.current_dir(&folder).env("LOKI_HOME", "loki");
+        let run = finish(command, b"").await;
+        assert!(run.code == Some(code) && run.stdout.contains(counts), "{args}: {run:?}");
+        assert_eq!(run.stderr.contains("(tenants: acme). Raise Skald's retention"), code == 1, "{args}: {run:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_notice_is_printed_and_the_import_continues() {
     let (folder, _) = folders();
     import(&folder, &[]).await;
@@ -82,12 +108,13 @@ async fn a_notice_is_printed_and_the_import_continues() {
 #[tokio::test]
 async fn errors_name_the_option() {
     let (folder, _) = folders();
-    let cases: [(&[&str], i32, &str); 6] = [
+    let cases: [(&[&str], i32, &str); 7] = [
         (&["--share=3/2"], 2, "NUMBER/COUNT"),
         (&["--selector=app"], 2, "--selector"),
         (&["--from=now"], 2, "--from must be before --to"),
         (&["--verify"], 2, "--loki-addr"),
         (&["--loki-folder=typo"], 1, "there is no folder typo"),
+        (&["--loki-folder=loki"], 1, "there is no index of Loki's in loki/index/"),
         (&["--temp-dir=typo"], 1, "--temp-dir"),
     ];
     for (args, code, expected) in cases {

@@ -67,16 +67,41 @@ fn problems_name_the_key() {
 
 #[test]
 fn directories_are_found() {
-    let both = "common: {storage: {filesystem: {chunks_directory: /old}}}\n\
-                storage_config: {object_store: {filesystem: {dir: /new}}";
-    let cases = [
-        ("common: {path_prefix: /loki}".to_owned(), "/loki/chunks"),
-        ("storage_config: {filesystem: {directory: /d}}".to_owned(), "/d"),
-        (format!("{both}}}"), "/new"),
-        (format!("{both}, use_thanos_objstore: false}}"), "/old"),
+    let common = "common: {path_prefix: /loki, storage: {filesystem: {chunks_directory: /common}}}";
+    let (old, new) = ("filesystem: {directory: /old}", "object_store: {filesystem: {dir: /new}}");
+    let (prefix, on, off) =
+        ("object_store: {storage_prefix: p}", "use_thanos_objstore: true", "use_thanos_objstore: false");
+    // `common`, keys of `storage_config` | folder with prefix, whether Loki 3 and 4 differ
+    let cases: [(&str, &[&str], &str, bool); 14] = [
+        ("common: {path_prefix: /loki}", &[], "/loki/chunks/", false),
+        ("", &[old], "/old/", false),
+        ("", &[old, prefix], "/old/", false),
+        ("", &[new], "/new/", false),
+        (common, &[], "/common/", false),
+        (common, &[on], "/common/", false),
+        (common, &[old], "/old/", true),
+        (common, &[old, on], "/common/", false),
+        (common, &[new], "/new/", true),
+        (common, &[new, on], "/new/", false),
+        (common, &[new, off], "/common/", false),
+        (common, &[prefix], "/common/p/", true),
+        (common, &[prefix, on], "/common/p/", false),
+        (common, &[prefix, off], "/common/", false),
     ];
-    for (text, expected) in cases {
-        assert_eq!(config(&text).store("filesystem").unwrap().directory, Some(expected.into()), "{text}");
+    for (common, keys, expected, depends_on_version) in cases {
+        let text = format!("{common}\nstorage_config: {{{}}}", keys.join(", "));
+        let store = config(&text).store("filesystem").unwrap();
+        let found = format!("{}/{}", store.directory.unwrap().display(), store.naming.prefix);
+        assert_eq!((&*found, store.depends_on_version), (expected, depends_on_version), "{text}");
+    }
+}
+
+#[test]
+fn two_different_buckets_depend_on_the_version() {
+    for (bucket, expected) in [("a", false), ("b", true)] {
+        let text =
+            format!("storage_config: {{aws: {{bucketnames: a}}, object_store: {{s3: {{bucket_name: {bucket}}}}}}}");
+        assert_eq!(config(&text).store("s3").unwrap().depends_on_version, expected, "{text}");
     }
 }
 

@@ -2,21 +2,13 @@
 
 use std::sync::Arc;
 
-use skald_logql::anchoring;
 use skald_loki_bucket::FormatError;
 use skald_model::Rows;
-use skald_retention::{Deletion, Keep, Retention, Visible};
+use skald_retention::Keep;
 use skald_segment::sort_rows;
 
-use super::{batches::Batches, fetch::Chunks};
-use crate::{
-    context::Context,
-    error::{ImportError, Result},
-    part::ChunkPart,
-    plan::Slice,
-    report::LineCounts,
-    snapshot::Target,
-};
+use super::{batches::Batches, deletes::Deletes, fetch::Chunks};
+use crate::{context::Context, error::Result, part::ChunkPart, plan::Slice, report::LineCounts, snapshot::Target};
 
 /// Factor by which a slice may exceed its target size before it is divided. The plan only has estimates.
 const OVERSHOOT_MAX: u64 = 3;
@@ -47,12 +39,12 @@ pub(super) enum Outcome {
 pub(super) struct Decoder {
     context: Arc<Context>,
     /// The compiled delete requests of the most recent window.
-    deletions: Option<(Arc<Target>, Visible)>,
+    deletes: Option<(Arc<Target>, Deletes)>,
 }
 
 impl Decoder {
     pub(super) fn new(context: Arc<Context>) -> Self {
-        Self { context, deletions: None }
+        Self { context, deletes: None }
     }
 
     pub(super) fn decode(&mut self, slice: &Slice, chunks: &Chunks) -> Result<Outcome> {
@@ -88,34 +80,13 @@ impl Decoder {
     }
 
     fn sort_and_filter(&mut self, target: &Arc<Target>, batches: Vec<Rows>) -> Result<(Vec<Rows>, LineCounts)> {
-        let mut visible = match self.deletions.take().filter(|(cached, _)| Arc::ptr_eq(cached, target)) {
-            Some((_, visible)) => visible,
-            None => compile_deletions(&self.context, target)?,
+        let mut deletes = match self.deletes.take().filter(|(cached, _)| Arc::ptr_eq(cached, target)) {
+            Some((_, deletes)) => deletes,
+            None => Deletes::compile(&self.context, target)?,
         };
-        let (mut sorted, mut rows, mut deleted) = (sort_rows(batches), Vec::new(), 0);
-        for batch in sorted.by_ref() {
-            let before = batch.len();
-            let kept = visible.keep(batch).map_err(|error| ImportError::Deletes(error.to_string()))?;
-            deleted += (before - kept.len()) as u64;
-            rows.push(kept);
-        }
-        self.deletions = Some((target.clone(), visible));
-        Ok((rows, LineCounts { duplicates: sorted.duplicates(), deleted, ..LineCounts::default() }))
+        let (mut sorted, mut counts) = (sort_rows(batches), LineCounts::default());
+        let rows = sorted.by_ref().map(|batch| deletes.apply(batch, &mut counts)).collect::<Result<Vec<_>>>()?;
+        self.deletes = Some((target.clone(), deletes));
+        Ok((rows, LineCounts { duplicates: sorted.duplicates(), ..counts }))
     }
-}
-
-/// Loki's delete requests and Skald's finished ones, as far as they overlap the window.
-fn compile_deletions(context: &Context, target: &Target) -> Result<Visible> {
-    let (tenant, (start, end)) = (&target.key.tenant, target.times());
-    let loki = context.loki_deletes.get(tenant.as_str()).into_iter().flatten();
-    // Loki reads the patterns of a delete request as it does those of a query.
-    let loki = loki.map(|request| (anchoring::widened(&request.query), request.from, request.through));
-    let skald = target.finished_deletes.iter().map(|request| (request.query.clone(), request.from, request.through));
-    let mut deletions = Vec::new();
-    for (query, from, through) in loki.chain(skald).filter(|&(_, from, through)| from < end && through >= start) {
-        let invalid = |error| ImportError::Deletes(format!("{query} of tenant {tenant}: {error}"));
-        deletions.push(Deletion::new(&query, from, through).map_err(invalid)?);
-    }
-    // The plan has applied retention already.
-    Ok(Visible::new(Retention::forever(), context.now(), deletions))
 }

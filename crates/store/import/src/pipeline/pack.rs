@@ -7,7 +7,7 @@ use std::{
 
 use bytes::Bytes;
 use skald_catalog::{Entry, KeepClass};
-use skald_model::{CommitVector, LogPosition, Rows, TenantId};
+use skald_model::{CommitVector, LogPosition, Rows, TenantId, Timestamp};
 use skald_retention::Keep;
 use skald_segment::{Arrivals, Level, ObjectWriter, SectionEntry, SectionKey, WriterOptions};
 
@@ -77,8 +77,11 @@ impl OpenPack {
         self.input_bytes += parts.iter().map(|part| part.bytes).sum::<u64>();
         self.parts += parts.len();
         *self.pack.counts.entry(tenant.clone()).or_default() += counts;
-        if !parts.is_empty() {
-            self.pack.record.entry(tenant).or_default().extend(parts);
+        // Skald is about to remove the older lines. If its period is raised afterwards, the next run must read them again.
+        let kept = (keep.since(self.context.settings.started_at), Timestamp::MAX);
+        let lasting: Vec<_> = parts.iter().filter_map(|part| part.clip(kept)).collect();
+        if !lasting.is_empty() {
+            self.pack.record.entry(tenant).or_default().extend(lasting);
         }
         Ok(())
     }

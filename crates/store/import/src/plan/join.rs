@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use skald_catalog::Content;
 use skald_loki_bucket::ChunkRef;
 use skald_model::{Labels, TenantId, TimeRange, TimeSet, Timestamp, varint::Reader};
 use skald_retention::{Keep, Retention};
@@ -42,12 +43,16 @@ pub(super) struct ListedStream {
     pub(super) index: Amount,
     /// The skipped chunks.
     pub(super) chunk_counts: ChunkCounts,
+    /// The time range of each chunk within the day and the requested time, whether or not it is imported.
+    pub(super) requested: Vec<TimeRange>,
     /// The missing parts, ordered by chunk. Retention is not yet applied.
     pub(super) pending: Vec<ChunkPart>,
 }
 
 pub(super) struct Join {
     context: Arc<Context>,
+    /// Skald's catalog, for the cutoffs of retention by size.
+    content: Arc<Content>,
     day: TimeRange,
     by_fingerprint: Sorted,
     by_labels: Sorter,
@@ -57,9 +62,22 @@ pub(super) struct Join {
 }
 
 impl Join {
-    pub(super) fn new(context: Arc<Context>, day: i64, by_fingerprint: Sorter) -> io::Result<Self> {
+    pub(super) fn new(
+        context: Arc<Context>,
+        content: Arc<Content>,
+        day: i64,
+        by_fingerprint: Sorter,
+    ) -> io::Result<Self> {
         let (by_fingerprint, by_labels) = (by_fingerprint.finish()?, context.sorter());
-        Ok(Self { context, day: day_range(day), by_fingerprint, by_labels, tenants: BTreeMap::new(), retention: None })
+        Ok(Self {
+            context,
+            content,
+            day: day_range(day),
+            by_fingerprint,
+            by_labels,
+            tenants: BTreeMap::new(),
+            retention: None,
+        })
     }
 
     /// Adds `labelled` and continues. Returns streams whose labels the caller must fetch, or none at the end.
@@ -131,43 +149,50 @@ impl Join {
         imported: &BTreeMap<ChunkRef, Vec<TimeRange>>,
     ) -> ListedStream {
         let (mut index, mut chunk_counts) = (Amount { streams: 1, ..Amount::default() }, ChunkCounts::default());
-        let mut pending = Vec::new();
+        let (mut requested, mut pending) = (Vec::new(), Vec::new());
         for mut whole in chunks.into_values() {
             if whole.times.0 >= self.day.0 {
                 index += Amount { streams: 0, lines: whole.lines, bytes: whole.bytes };
             }
             whole.bytes = if labels.is_some() { whole.bytes.max(TINY_CHUNK_BYTES) } else { UNKNOWN_CHUNK_BYTES };
             let of_day = intersect(whole.times, self.day);
-            let Some(requested) = of_day.and_then(|times| intersect(times, self.context.settings.times)) else {
+            let Some(times) = of_day.and_then(|times| intersect(times, self.context.settings.times)) else {
                 chunk_counts.out_of_range += 1;
                 continue;
             };
+            requested.push(times);
             let imported = TimeSet::union(imported.get(&whole.chunk).into_iter().flatten().copied());
-            let missing = TimeSet::union([requested]).without(&imported);
+            let missing = TimeSet::union([times]).without(&imported);
             chunk_counts.imported_before += u64::from(missing.is_empty());
             pending.extend(missing.ranges().iter().filter_map(|&times| whole.clip(times)));
         }
-        ListedStream { tenant: tenant.clone(), labels, index, chunk_counts, pending }
+        ListedStream { tenant: tenant.clone(), labels, index, chunk_counts, requested, pending }
     }
 
     /// Applies selector and retention to a stream, counts it, and sorts it in if parts remain.
     fn add(&mut self, stream: ListedStream) -> Result<()> {
-        let ListedStream { tenant, labels, index, mut chunk_counts, pending } = stream;
+        let ListedStream { tenant, labels, index, mut chunk_counts, requested, pending } = stream;
         if let Some(labels) = labels {
             if !self.context.settings.selector.iter().all(|matcher| matcher.matches(&labels)) {
                 return Ok(());
             }
-            let now = self.context.now();
+            let now = self.context.settings.started_at;
             let [own, for_removal, of_loki] = self.retention(&tenant)?;
             // No line is read yet, so each gets the longest period that its metadata could give it.
             let (keep, loki_keep) = (own.of(&labels), of_loki.of_labels_alone(&labels));
+            // Lines that a recent change of Skald's retention only hides are imported, since the change may be undone.
+            // They are counted all the same: unless it is undone, Skald removes them within a day.
             let retained = (for_removal.of(&labels).min(loki_keep).since(now), Timestamp::MAX);
+            let cutoff = self.content.root().hidden_before(&tenant).unwrap_or(Timestamp::MIN);
+            let only_in_loki = (loki_keep.since(now), keep.since(now).max(cutoff));
+            chunk_counts.past_skald_retention =
+                requested.iter().filter(|&&times| intersect(times, only_in_loki).is_some()).count() as u64;
             let mut parts = Vec::new();
             for of_chunk in pending.chunk_by(|a, b| a.chunk == b.chunk) {
                 let before = parts.len();
                 parts.extend(of_chunk.iter().filter_map(|part| part.clip(retained)));
                 let end = of_chunk[0].chunk.span().1.min(self.context.settings.times.1);
-                chunk_counts.expired += u64::from(parts.len() == before);
+                chunk_counts.expired += u64::from(of_chunk.iter().all(|part| part.times.1 <= loki_keep.since(now)));
                 chunk_counts.pending += u64::from(parts.len() > before && end <= self.day.1);
             }
             chunk_counts.pending_bytes = parts.iter().map(|part| part.bytes).sum();

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, ops::RangeInclusive};
 use skald_blob::BlobMeta;
 use skald_loki_bucket::{IndexFile, IndexKind, Period};
 
-use super::{Client, Location, Source};
+use super::{Bucket, Client, Location, Source};
 use crate::{
     error::{ImportError, Result},
     part::day_of,
@@ -48,6 +48,9 @@ impl Table<'_> {
 }
 
 /// Lists the tables that `settings` request, newest first.
+///
+/// # Errors
+/// Among others, if Loki has no table at all.
 pub(crate) async fn list_tables<'a>(
     source: &'a Source,
     client: &Client,
@@ -64,8 +67,7 @@ pub(crate) async fn list_tables<'a>(
         if let IndexKind::Unsupported(reason) = &period.index {
             return Err(ImportError::UnsupportedIndex(reason.clone()));
         }
-        let (directory, prefix) =
-            (format!("{}{}", location.naming.prefix, period.path_prefix), table_prefix(period, location));
+        let (directory, prefix) = (index_directory(period, location), table_prefix(period, location));
         let is_ordered = ORDERED_DAYS.contains(days.start());
         let mut after = is_ordered.then(|| key_before(&prefix, *days.start()));
         loop {
@@ -89,7 +91,35 @@ pub(crate) async fn list_tables<'a>(
             }
         }
     }
+    if tables.is_empty() {
+        require_index(source, client).await?;
+    }
     Ok(tables.into_values().rev().collect())
+}
+
+/// Tells a scope without lines from a wrong bucket or folder, which must not pass for a complete import.
+async fn require_index(source: &Source, client: &Client) -> Result<()> {
+    let mut searched = Vec::new();
+    for (period, location) in &source.periods {
+        let (directory, prefix) = (index_directory(period, location), table_prefix(period, location));
+        let mut after: Option<String> = None;
+        loop {
+            let (page, next) = client.list_folders(&location.bucket, &directory, after.as_deref()).await?;
+            if page.iter().any(|file| IndexFile::parse(&file.key, &prefix).is_some()) {
+                return Ok(());
+            }
+            after = next;
+            if after.is_none() {
+                break;
+            }
+        }
+        searched.push(match &location.bucket {
+            Bucket::Directory(root) => format!("{}*", root.join(prefix).display()),
+            Bucket::Store(_) => format!("{prefix}* of the store '{}'", period.object_store),
+        });
+    }
+    searched.dedup();
+    Err(ImportError::NoIndex(searched.join(" or ")))
 }
 
 /// A key between the table of `day` and the one before. The table's own name would make SeaweedFS skip the table.
@@ -98,8 +128,12 @@ fn key_before(table_prefix: &str, day: i64) -> String {
     format!("{table_prefix}{:05}0", day - 1)
 }
 
+fn index_directory(period: &Period, location: &Location) -> String {
+    format!("{}{}", location.naming.prefix, period.path_prefix)
+}
+
 fn table_prefix(period: &Period, location: &Location) -> String {
-    format!("{}{}{}", location.naming.prefix, period.path_prefix, period.table_prefix)
+    index_directory(period, location) + &period.table_prefix
 }
 
 /// The day of `key`, if it is an index file that may list a requested tenant.

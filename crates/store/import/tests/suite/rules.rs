@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use skald_blob::BlobStore;
 use skald_catalog::{Change, DeleteChange, DeleteRequest, MergePolicy, plan_merges};
-use skald_import::{Amount, Budgets, Share};
+use skald_import::{Amount, Budgets, ImportError, Share};
 use skald_limits::{Limits, LimitsTable, Period, StreamRetention};
 use skald_loki_writer::{DAY_NS, Entry, sqlite_deletes};
 use skald_model::{Labels, TenantId, Timestamp};
@@ -145,6 +145,106 @@ async fn delete_requests_in_sqlite_are_respected_and_unreadable_ones_stop_the_im
 }
 
 #[tokio::test]
+async fn a_line_that_either_version_of_loki_deletes_stays_out() {
+    const LINES: [&str; 4] = ["paid 1 app=x", "not paid yet", "sent 2", "was sent late"];
+    // A filter, and the lines that it selects in Loki 3.7 and in 4.0, as bits from the right.
+    let filters = [
+        (r#"|> "paid <_>""#, 0b0011_u8, 0b0001_u8),
+        (r#"!> "paid <_>""#, 0b1100, 0b1110),
+        (r#"|> "sent <_>""#, 0b1100, 0b0100),
+        (r#"|> "<_> paid <_>""#, 0b0010, 0b0010),
+        (r#"|= "late""#, 0b1000, 0b1000),
+        (r#"| drop app | logfmt | app="x""#, 0b0000, 0b0001),
+        (r#"| drop app | logfmt | app_extracted="x""#, 0b0001, 0b0000),
+        (r#"| drop app | pattern "<app> <_>" | app="paid""#, 0b0000, 0b0001),
+        (r#"| drop app | pattern "<app> <_>" | app_extracted="sent""#, 0b0100, 0b0000),
+    ];
+    for (first, second) in filters.iter().flat_map(|first| filters.iter().map(move |second| (first, second))) {
+        let mut world = World::new();
+        world.chunk("acme", A, &Vec::from_iter((0..).zip(LINES).map(|(n, line)| Entry::new(DAY + n, line))));
+        for (filter, ..) in [first, second] {
+            world.loki.delete("acme", &format!(r#"{{app="a"}} {filter}"#), 0, NOW / MS);
+        }
+        world.flush(false).await;
+        let (in_3, in_4) = (first.1 | second.1, first.2 | second.2);
+        let lines = world.import().await.lines;
+        let expected = [in_3 | in_4, in_3 ^ in_4].map(|bits| u64::from(bits.count_ones()));
+        assert_eq!([lines.deleted, lines.deleted_by_one_version], expected, "{first:?} {second:?}");
+        world.expected.retain(|(_, _, entry)| ((in_3 | in_4) >> (entry.timestamp - DAY)) & 1 == 0);
+        world.check().await;
+    }
+}
+
+/// A world with a chunk on each of the last ten days.
+async fn ten_days() -> World {
+    let mut world = World::new();
+    for day in 0..10 {
+        world.chunk("acme", A, &entries(DAY + day * DAY_NS, HOUR, 2));
+    }
+    world.flush(true).await;
+    world.destination.retention_enabled = true;
+    world
+}
+
+fn period(days: u64) -> LimitsTable {
+    LimitsTable::new(Limits { retention_period: Period::days(days), ..Limits::default() })
+}
+
+#[tokio::test]
+async fn chunks_that_only_loki_keeps_are_counted_in_every_run() {
+    for (of_skald, of_loki) in [0, 3, 6].into_iter().flat_map(|skald| [0, 3, 6].map(|loki| (skald, loki))) {
+        for (requested, is_settled) in [(10_u64, true), (10, false), (3, true), (4, false)] {
+            let mut world = ten_days().await;
+            (world.destination.limits, world.loki_retention) = (period(of_skald), Some(period(of_loki)));
+            if is_settled {
+                world.destination.retention_record = RetentionRecord::settled(&Configured::new(&period(of_skald), 0));
+            }
+            world.settings.times.0 = Timestamp(NOW - requested as i64 * DAY_NS);
+            // A long import must not move the start of the range out of the period.
+            world.destination.clock = Clock::fixed(NOW + HOUR);
+            let kept = |days: u64| if days == 0 { requested } else { days.min(requested) };
+            let expected = (requested - kept(of_loki), kept(of_loki).saturating_sub(kept(of_skald)));
+            for dry_run in [true, false, false] {
+                world.settings.dry_run = dry_run;
+                let chunks = world.import().await.chunks;
+                let found = (chunks.expired, chunks.past_skald_retention);
+                assert_eq!(found, expected, "{of_skald} {of_loki} {requested} {is_settled}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn lines_that_skald_was_about_to_remove_are_read_again_once_its_period_is_longer() {
+    let mut world = ten_days().await;
+    world.destination.limits = period(4);
+    assert_eq!(world.import().await.lines.written, 20);
+    world.destination.limits = period(0);
+    let outcome = world.import().await;
+    assert_eq!((outcome.requests.chunk_reads, outcome.chunks.past_skald_retention), (6, 0));
+}
+
+#[tokio::test]
+async fn chunks_before_the_cutoff_of_a_size_are_counted() {
+    let world = ten_days().await;
+    world.import().await;
+    let cutoffs = Some([(TenantId::new("acme").unwrap(), Timestamp(DAY + 3 * DAY_NS))].into());
+    world.skald.commit(Change { cutoffs, ..Change::default() }).await;
+    assert_eq!(world.import().await.chunks.past_skald_retention, 3);
+}
+
+#[tokio::test]
+async fn only_a_store_without_any_index_is_an_error() {
+    let mut world = World::new();
+    let outcome = world.import_through(world.skald.catalog.store().clone(), world.loki_store.clone()).await;
+    assert!(matches!(outcome, Err(ImportError::NoIndex(_))), "{outcome:?}");
+    world.chunk("acme", A, &entries(DAY, 1, 5));
+    world.flush(true).await;
+    world.settings.times.0 = Timestamp(DAY + DAY_NS);
+    assert_eq!(world.import().await.days, []);
+}
+
+#[tokio::test]
 async fn the_shorter_retention_applies_and_sections_expire_whole() {
     let mut world = World::new();
     for labels in [A, B] {
@@ -191,19 +291,13 @@ async fn lines_are_imported_for_the_longest_period_that_their_metadata_could_giv
 
 #[tokio::test]
 async fn a_pending_change_leaves_out_only_what_the_earlier_settings_or_loki_do() {
-    let table = |days| LimitsTable::new(Limits { retention_period: Period::days(days), ..Limits::default() });
     // the recorded period and Loki's, in days | chunks
     for (recorded, of_loki, chunks) in [(None, 0, 10), (Some(5), 0, 5), (Some(2), 0, 2), (None, 3, 3)] {
-        let mut world = World::new();
-        for day in 0..10 {
-            world.chunk("acme", A, &entries(DAY + day * DAY_NS, HOUR, 2));
-        }
-        world.flush(true).await;
-        world.destination.limits = table(2);
-        let record = recorded.map(|days| RetentionRecord::settled(&Configured::new(&table(days), 0)));
+        let mut world = ten_days().await;
+        world.destination.limits = period(2);
+        let record = recorded.map(|days| RetentionRecord::settled(&Configured::new(&period(days), 0)));
         world.destination.retention_record = record.unwrap_or_default();
-        world.destination.retention_enabled = true;
-        world.loki_retention = Some(table(of_loki));
+        world.loki_retention = Some(period(of_loki));
         assert_eq!(world.import().await.requests.chunk_reads, chunks, "{recorded:?} {of_loki}");
     }
 }

@@ -6,13 +6,13 @@ use parking_lot::Mutex;
 use skald_blob::{BlobStore, MemoryStore, MeteredStore};
 use skald_catalog::{Catalog, SHARD_ZERO};
 use skald_import::{
-    Bucket, Budgets, DayReport, Destination, Event, ImportError, LineCounts, Location, Requests, Settings, Source,
-    import,
+    Bucket, Budgets, ChunkCounts, DayReport, Destination, Event, ImportError, LineCounts, Location, Requests, Settings,
+    Source, import,
 };
 use skald_limits::LimitsTable;
 use skald_loki_bucket::{LokiConfig, NameStyle, Naming};
 use skald_loki_writer::{self as writer, DAY_NS, Entry, Format, Store};
-use skald_model::Labels;
+use skald_model::{Labels, Timestamp};
 use skald_runtime::{Clock, MonotonicClock};
 
 use crate::skald::Skald;
@@ -57,6 +57,7 @@ pub(crate) struct Outcome {
     pub(crate) damaged: Vec<String>,
     pub(crate) notices: Vec<String>,
     pub(crate) lines: LineCounts,
+    pub(crate) chunks: ChunkCounts,
 }
 
 /// `count` lines, `step` nanoseconds apart.
@@ -88,7 +89,7 @@ impl World {
             loki_retention: None,
             skald,
             destination,
-            settings: Settings::new(std::env::temp_dir()),
+            settings: Settings::new(std::env::temp_dir(), Timestamp(NOW)),
             expected: BTreeSet::new(),
             runs: Mutex::new(0),
         }
@@ -145,6 +146,7 @@ impl World {
             Event::Notice(text) => observed.lock().notices.push(text),
             Event::Finished(day) => {
                 observed.lock().lines += day.line_counts;
+                observed.lock().chunks += day.chunk_counts;
                 observed.lock().days.push(*day);
             }
             Event::Planned { .. } | Event::Advanced(_) => {}

@@ -26,7 +26,15 @@ pub(super) fn source(args: &ImportLokiArgs) -> anyhow::Result<Source> {
     let mut stores: HashMap<String, Location> = HashMap::new();
     let mut open = |name: &str| {
         if !stores.contains_key(name) {
-            let location = open_store(config.store(name)?, args).with_context(|| format!("store '{name}'"))?;
+            let settings = config.store(name)?;
+            if settings.depends_on_version && args.loki_folder.is_none() {
+                let (version, switch) = if settings.is_object_store_block { (4, false) } else { (3, true) };
+                notes::print(&format!(
+                    "warning: Loki 3 and 4 look for the store '{name}' in different places, and the import reads that \
+                     of Loki {version}. For the other, add storage_config.use_thanos_objstore: {switch} to --config"
+                ));
+            }
+            let location = open_store(settings, args).with_context(|| format!("store '{name}'"))?;
             stores.insert(name.to_owned(), location);
         }
         anyhow::Ok(stores[name].clone())
@@ -47,7 +55,7 @@ pub(super) fn source(args: &ImportLokiArgs) -> anyhow::Result<Source> {
 }
 
 fn open_store(settings: StoreSettings, args: &ImportLokiArgs) -> anyhow::Result<Location> {
-    let StoreSettings { naming, directory, storage_yaml, is_object_store_block } = settings;
+    let StoreSettings { naming, directory, storage_yaml, is_object_store_block, .. } = settings;
     if let Some(folder) = args.loki_folder.clone().or(directory) {
         let hint = if folder.to_string_lossy().contains("${") { "--expand-env" } else { "--loki-folder" };
         ensure!(folder.is_dir(), "there is no folder {} (see {hint})", folder.display());

@@ -1,6 +1,6 @@
 //! The report of an import on stdout: a row for each tenant and day as soon as it is finished, then a summary.
 
-use std::{io, time::Duration};
+use std::{collections::BTreeSet, io, time::Duration};
 
 use anstyle::Style;
 use indicatif::HumanDuration;
@@ -25,6 +25,9 @@ const WRITES_PER_COMMIT: u64 = 3;
 const READ_PRICE: f64 = 0.0004 / 1000.0;
 const WRITE_PRICE: f64 = 0.005 / 1000.0;
 
+/// Tenants that a message names. The others are counted.
+const TENANTS_NAMED_MAX: usize = 10;
+
 /// A tenant's day that Loki's index lists.
 pub(super) struct ListedDay {
     pub(super) tenant: TenantId,
@@ -43,6 +46,8 @@ pub(super) struct Report {
     totals: [Amount; 3],
     chunks: ChunkCounts,
     lines: LineCounts,
+    /// Tenants with lines that Loki keeps and Skald's retention does not.
+    shortened: BTreeSet<TenantId>,
     /// Number of missing or damaged objects.
     pub(super) damaged: u64,
     /// The first failure of stdout. The import continues without its report.
@@ -52,8 +57,8 @@ pub(super) struct Report {
 impl Report {
     pub(super) fn new(session: &Session, dry_run: bool) -> Self {
         let (mode, heading) = (session.mode, session.palette.heading());
-        let (days, totals, chunks, lines) = Default::default();
-        Self { mode, dry_run, heading, days, totals, chunks, lines, damaged: 0, output: Ok(()) }
+        let (days, totals, chunks, lines, shortened) = Default::default();
+        Self { mode, dry_run, heading, days, totals, chunks, lines, shortened, damaged: 0, output: Ok(()) }
     }
 
     pub(super) fn add(&mut self, report: &DayReport) {
@@ -68,20 +73,28 @@ impl Report {
         self.totals.iter_mut().zip(amounts).for_each(|(total, amount)| *total += amount);
         self.chunks += report.chunk_counts;
         self.lines += report.line_counts;
+        if report.chunk_counts.past_skald_retention > 0 {
+            self.shortened.insert(report.tenant.clone());
+        }
         let times = [report.day, report.day + 1].map(|day| Timestamp::from_millis(day * DAY_MS)).into();
         self.days.push(ListedDay { tenant: report.tenant.clone(), day: report.day, times, bytes: report.index.bytes });
     }
 
-    /// Prints the summary. Returns the days and the number of damaged objects.
-    pub(super) fn finish(&mut self, requests: &Requests, commit_bytes: u64) -> io::Result<(Vec<ListedDay>, u64)> {
+    /// Prints the summary. Returns the days, and the reasons why the import is incomplete.
+    pub(super) fn finish(
+        &mut self,
+        requests: &Requests,
+        commit_bytes: u64,
+    ) -> io::Result<(Vec<ListedDay>, Vec<String>)> {
         let text = if self.days.is_empty() {
             "Loki's index lists no stream of the requested tenants, time and selector.".to_owned()
         } else {
             let work = if self.dry_run { self.forecast(requests, commit_bytes) } else { self.outcome(requests) };
-            let ChunkCounts { imported_before, expired, out_of_range, .. } = self.chunks;
+            let ChunkCounts { imported_before, expired, past_skald_retention, out_of_range, .. } = self.chunks;
             format!(
                 "{}\n\n{work}\nChunks skipped, counted by day: {imported_before} imported earlier, {expired} past \
-                 retention, {out_of_range} outside the time range. Damaged objects: {}.",
+                 Loki's retention, {past_skald_retention} past Skald's retention only, {out_of_range} outside the \
+                 time range. Damaged objects: {}.",
                 text_row("total", &self.totals, ""),
                 self.damaged
             )
@@ -89,21 +102,49 @@ impl Report {
         let Requests { lists, index_reads, chunk_reads, bytes } = requests;
         let requests = json!({"lists": lists, "index_reads": index_reads, "chunk_reads": chunk_reads, "bytes": bytes});
         self.print(json!({"requests": requests, "damaged_objects": self.damaged}), &text);
-        let days = std::mem::take(&mut self.days);
+        let (days, failures) = (std::mem::take(&mut self.days), self.failures());
         match std::mem::replace(&mut self.output, Ok(())) {
             // A closed pipe would turn the exit status into success.
-            Err(error) if self.damaged == 0 => Err(mark_closed_output(error)),
-            _ => Ok((days, self.damaged)),
+            Err(error) if failures.is_empty() => Err(mark_closed_output(error)),
+            _ => Ok((days, failures)),
         }
     }
 
+    fn failures(&self) -> Vec<String> {
+        let mut failures = Vec::new();
+        if !self.shortened.is_empty() {
+            let mut names: Vec<String> =
+                self.shortened.iter().take(TENANTS_NAMED_MAX).map(ToString::to_string).collect();
+            if self.shortened.len() > TENANTS_NAMED_MAX {
+                names.push(format!("and {} more", self.shortened.len() - TENANTS_NAMED_MAX));
+            }
+            failures.push(format!(
+                "Skald's retention leaves out lines that Loki still serves, in {} chunks (tenants: {}). Raise Skald's \
+                 retention and import again with --recheck, or exclude those lines with --from, --tenants or --selector",
+                self.chunks.past_skald_retention,
+                names.join(", ")
+            ));
+        }
+        if self.damaged > 0 {
+            failures.push(format!("{} of Loki's objects are missing or damaged, and were skipped", self.damaged));
+        }
+        failures
+    }
+
     fn outcome(&self, requests: &Requests) -> String {
-        let LineCounts { written, duplicates, present, deleted } = self.lines;
+        let LineCounts { written, duplicates, present, deleted, deleted_by_one_version } = self.lines;
+        let disputed = match deleted_by_one_version {
+            0 => String::new(),
+            lines => format!(
+                "\nYour Loki may still show {lines} of the deleted lines, because Loki 3.7 and 4.0 read their requests \
+                 differently."
+            ),
+        };
         let Requests { lists, index_reads, chunk_reads, bytes } = *requests;
         format!(
             "Lines imported: {written}. Lines skipped: {duplicates} duplicates of replicas, {present} already in \
-             Skald, {deleted} deleted by request.\nRequests to Loki's bucket: {chunk_reads} chunks, {index_reads} \
-             index files, {lists} listings; {} read.",
+             Skald, {deleted} deleted by request.{disputed}\nRequests to Loki's bucket: {chunk_reads} chunks, \
+             {index_reads} index files, {lists} listings; {} read.",
             table::bytes(bytes)
         )
     }
@@ -140,8 +181,9 @@ fn text_row(day: &str, amounts: &[Amount; 3], tenant: &str) -> String {
 
 fn json_row(report: &DayReport) -> Value {
     let amount = |Amount { streams, lines, bytes }| json!({"streams": streams, "lines": lines, "bytes": bytes});
-    let ChunkCounts { pending, pending_bytes, imported_before, expired, out_of_range } = report.chunk_counts;
-    let LineCounts { written, duplicates, present, deleted } = report.line_counts;
+    let ChunkCounts { pending, pending_bytes, imported_before, expired, past_skald_retention, out_of_range } =
+        report.chunk_counts;
+    let LineCounts { written, duplicates, present, deleted, deleted_by_one_version } = report.line_counts;
     json!({
         "day": date(report.day),
         "tenant": report.tenant.as_str(),
@@ -150,9 +192,12 @@ fn json_row(report: &DayReport) -> Value {
         "skald": amount(report.skald),
         "chunk_counts": {
             "pending": pending, "pending_bytes": pending_bytes, "imported_before": imported_before,
-            "expired": expired, "out_of_range": out_of_range,
+            "expired": expired, "past_skald_retention": past_skald_retention, "out_of_range": out_of_range,
         },
-        "line_counts": {"written": written, "duplicates": duplicates, "present": present, "deleted": deleted},
+        "line_counts": {
+            "written": written, "duplicates": duplicates, "present": present, "deleted": deleted,
+            "deleted_by_one_version": deleted_by_one_version,
+        },
     })
 }
 
