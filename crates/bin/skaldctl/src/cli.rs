@@ -139,7 +139,7 @@ pub(crate) enum Command {
     /// Create, list or cancel delete requests
     #[command(subcommand)]
     Delete(DeleteCommand),
-    /// Replay the queries in Loki's log or in Grafana dashboards against Loki and Skald, and compare the results
+    /// Replay the queries in Loki's log, Grafana dashboards or rule files against Loki and Skald, and compare the results
     Compare(CompareArgs),
     /// Copy lines to another tenant, or to any server with Loki's push API
     Copy(CopyArgs),

@@ -13,15 +13,12 @@ use std::ops::Range;
 use serde_json::Value;
 use skald_go_compat::duration::{format_prometheus, parse_literal};
 
-use crate::query::{LIMIT_DEFAULT, POINTS_DEFAULT, Query, is_log_query, round_step_ns};
+use crate::query::{LIMIT_DEFAULT, POINTS_DEFAULT, POINTS_MAX, Query, is_log_query, round_step_ns};
 pub use variables::Lookup;
 use variables::{Scope, Variables};
 
 /// Members that hold no queries of panels, though some have an `expr`.
 const WITHOUT_QUERIES: [&str; 5] = ["templating", "variables", "fieldConfig", "options", "transformations"];
-
-/// Servers refuse more points than this.
-const POINTS_MAX: i64 = 10_000;
 
 /// One dashboard of a file.
 pub struct Dashboard {

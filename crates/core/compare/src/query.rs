@@ -12,6 +12,9 @@ const SECOND_NS: i64 = 1_000_000_000;
 pub(crate) const POINTS_DEFAULT: i64 = 1000;
 pub(crate) const LIMIT_DEFAULT: usize = 1000;
 
+/// Servers refuse more points than this.
+pub(crate) const POINTS_MAX: i64 = 10_000;
+
 /// Steps that people would choose, in seconds.
 const ROUND_STEPS: [i64; 19] =
     [1, 2, 5, 10, 15, 20, 30, 60, 120, 300, 600, 900, 1200, 1800, 3600, 7200, 10_800, 21_600, 43_200];
@@ -22,7 +25,7 @@ const DAY_SECS: i64 = 86_400;
 pub struct Query {
     /// LogQL.
     pub text: String,
-    /// The place in its file: a line or a panel.
+    /// The place in its file: a line, a panel or a rule.
     pub origin: String,
     /// The tenant that sent it, if that is known.
     pub tenant: Option<String>,

@@ -8,7 +8,7 @@ use crate::values::{self, Moment};
 
 #[derive(Debug, Args)]
 pub(crate) struct CompareArgs {
-    /// Loki's own log files, Grafana dashboard files, or folders of them; - for stdin
+    /// Loki's own log files, Grafana dashboard files, rule files, or folders of them; - for stdin
     #[arg(required = true, value_name = "FILE")]
     pub(crate) files: Vec<PathBuf>,
     /// Loki's address; Skald's is --addr. Skald's credentials are not sent to Loki
@@ -35,7 +35,7 @@ pub(crate) struct CompareArgs {
     /// End of the range of all queries [default: as logged, or now-1m]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = values::parse_moment)]
     pub(crate) to: Option<Moment>,
-    /// Send at most this many queries. From Loki's log, the most frequent queries are taken first
+    /// Send at most this many queries. Rules are taken first, then the most frequent queries of Loki's log
     #[arg(long, value_name = "N")]
     pub(crate) max_queries: Option<NonZeroUsize>,
 }

@@ -1,4 +1,4 @@
-//! `compare`: sends the queries of Loki's log or of dashboards to Loki and to Skald, and reports on each.
+//! `compare`: sends the queries of Loki's log, of dashboards or of rules to Loki and to Skald, and reports on each.
 //!
 //! Requests go out one at a time, so that neither server's seconds include the other's work on a shared machine.
 
@@ -52,7 +52,7 @@ pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &CompareAr
     let range = range(session, args)?;
     let keeps_times = args.since.is_none() && args.from.is_none() && args.to.is_none();
     let mut log = LokiLog::new(range.clone(), keeps_times);
-    let dashboards = files::read(&args.files, &args.variables, &mut log, session.notes)?;
+    let found = files::read(&args.files, &args.variables, &range, &mut log, session.notes)?;
     loki.connect().await.map_err(|error| match error.is::<Refusal>() {
         true => error.context("cannot connect to Loki, for which --loki-ca-cert takes the place of --ca-cert"),
         false => error.context("Loki"),
@@ -60,8 +60,10 @@ pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &CompareAr
     skald.connect().await.context("Skald")?;
 
     let mut report = Report::new(session);
-    let mut queries = logged_queries(log, loki.tenant.as_deref(), session);
-    for (file, mut dashboard) in dashboards {
+    // Rules come first, so that --max-queries leaves out the queries that page nobody.
+    let mut queries = found.rules;
+    queries.extend(logged_queries(log, loki.tenant.as_deref(), session));
+    for (file, mut dashboard) in found.dashboards {
         look_up_variables(&mut dashboard, &mut loki, &range).await?;
         for query in dashboard.queries(&range) {
             match query {

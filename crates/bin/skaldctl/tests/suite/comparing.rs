@@ -103,6 +103,24 @@ async fn a_folder_has_exported_dashboards_and_compressed_logs() {
 }
 
 #[tokio::test]
+async fn a_rule_is_compared_at_its_interval_with_and_without_its_threshold() {
+    const EMPTY: (u16, &str) = (200, r#"{"status":"success","data":{"resultType":"matrix","result":[]}}"#);
+    const SERIES: (u16, &str) = (
+        200,
+        r#"{"status":"success","data":{"resultType":"matrix","result":[{"metric":{},"values":[[1699999800,"2"]]}]}}"#,
+    );
+    let (loki, skald) = (Server::start([HELLO, EMPTY, SERIES]).await, Server::start([HELLO, EMPTY, EMPTY]).await);
+    let rules = "groups: [{name: G, interval: 5m, rules: [{alert: A, expr: 'rate({a=`b`}[1m]) > 5'}]}]";
+    let args = ["compare", "-o=jsonl", "--to=1700000000", "--loki-addr", &loki.addr, "-"];
+    let run = skald.run(&args, rules.as_bytes()).await;
+    let rows = run.stdout.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let short = Vec::from_iter(rows.map(|row| json!([row["result"], row["origin"], row["parameters"]["step"]])));
+    let expect =
+        [json!(["empty", "stdin: G / A", "300"]), json!(["differ", "stdin: G / A, without its threshold", "300"])];
+    assert_eq!((run.code, short), (Some(1), expect.to_vec()), "{}", run.stderr);
+}
+
+#[tokio::test]
 async fn a_comparison_of_nothing_is_an_error() {
     let (loki, skald) = (Server::start([]).await, Server::start([]).await);
     for (addr, input, code, expect) in [

@@ -1,20 +1,13 @@
 //! Finds the dashboards in a file: alone, in a response of Grafana's API, or in manifests for Kubernetes.
 
-use serde::Deserialize;
 use serde_json::Value;
+
+use crate::documents::documents;
 
 /// The dashboards in `text`, which is JSON or YAML, with any number of documents.
 pub(super) fn dashboards(text: &str) -> Result<Vec<Value>, String> {
-    let text = text.trim_start_matches('\u{feff}');
-    let documents: Vec<Value> = if text.trim_start().starts_with(['{', '[']) {
-        let documents = serde_json::Deserializer::from_str(text).into_iter();
-        documents.collect::<Result<_, _>>().map_err(|error| format!("invalid JSON: {error}"))?
-    } else {
-        let documents = yaml_serde::Deserializer::from_str(text).map(Value::deserialize);
-        documents.collect::<Result<_, _>>().map_err(|error| format!("invalid YAML: {error}"))?
-    };
     let mut found = Vec::new();
-    for document in documents {
+    for document in documents(text)? {
         if let Some(folder) = document["providers"][0]["options"]["path"].as_str() {
             return Err(format!("it only tells Grafana where dashboards are; name the files in {folder}"));
         }
