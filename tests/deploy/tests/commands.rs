@@ -14,6 +14,8 @@ use skald_testkit::{
 };
 use tokio::process::Command;
 
+use crate::platform::{example, render_with};
+
 /// The configurations outside the chart.
 const FILES: [&str; 5] = [
     "config/cluster.yaml",
@@ -94,6 +96,75 @@ async fn skaldctl_warns_of_variables_without_a_value() -> Result<()> {
     fs::write(folder.join("s3.yaml"), "storage_config: {backend: s3, s3: {bucketnames: '${NO_BUCKET:?ask Ann}'}}")?;
     let error = skaldctl(folder, "bucket verify --config.file=s3.yaml").await.err().context("there is no bucket")?;
     ensure!(format!("{error:#}").contains("${NO_BUCKET} has no value: ask Ann"), "{error:#}");
+    Ok(())
+}
+
+/// The values of the migration guide, which has the import as a job.
+fn migration_values() -> Result<String> {
+    example("docs/migrating-from-loki.md", "From the simple scalable mode")
+}
+
+#[test]
+fn the_import_job_is_given_a_server_unless_it_names_one() -> Result<()> {
+    let closed = "closed.enabled=true,closed.secret=users,closed.tlsSecret=tls";
+    for (settings, expected) in [
+        ("mode=replicated", "--addr=http://skald-all.logs.svc:3100"),
+        ("mode=single,gateway.enabled=false", "--addr=http://skald.logs.svc:3100"),
+        ("mode=microservices", "--addr=http://skald-query-frontend.logs.svc:3100"),
+        (closed, "--addr=https://skald-all.logs.svc:3100 --ca-cert=/etc/skald-tls/ca.crt"),
+        (&*format!("{closed},jobs.import.args={{import,loki,--addr=https://logs}}"), ""),
+    ] {
+        let all = render_with(&migration_values()?, &["--set", settings])?;
+        let container = &find(&all, "CronJob", "skald-import")?.containers()[0];
+        let args = Vec::from_iter(container["args"].as_array().into_iter().flatten().filter_map(Value::as_str));
+        let line = args.join(" ");
+        let added = line.split_once("--config.expand-env").map(|(_, rest)| rest.trim());
+        ensure!(added == Some(expected), "{settings}: {line}");
+    }
+    Ok(())
+}
+
+/// Runs the job with its mounts below a folder. Loki's ConfigMaps have the names and paths of Loki's chart.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_import_job_of_the_migration_guide_runs_and_notices_a_shorter_retention() -> Result<()> {
+    let s3 = S3Server::start(SocketAddr::from(([127, 0, 0, 1], 0))).await?;
+    for (settings, code, expected) in
+        [("mode=replicated", 0, "Lines imported: 48."), ("overrides.shop.retention_period=30d", 1, "(tenants: shop)")]
+    {
+        let all = render_with(&migration_values()?, &["--set", settings])?;
+        let pod = Object(find(&all, "CronJob", "skald-import")?.pod().context("no pod")?.clone());
+        let folder = tempfile::tempdir()?;
+        let folder = folder.path();
+        let config = localised(find(&all, "ConfigMap", "skald")?.text("/data/config.yaml"), &s3, folder)?;
+        fs::write(
+            folder.join("overrides.yaml"),
+            find(&all, "ConfigMap", "skald-overrides")?.text("/data/overrides.yaml"),
+        )?;
+        let loki = read("docs/example-loki/loki.yaml")?
+            .replace("loki/chunks", "${LOKI_CHUNKS}")
+            .replace("loki/overrides.yaml", "etc/loki/runtime-config/runtime-config.yaml")
+            + "compactor: {retention_enabled: true}\nlimits_config: {retention_period: 30d}\n";
+        for volume in pod.list("/spec/volumes") {
+            let (name, text) = match (volume["name"].as_str(), volume["configMap"]["name"].as_str()) {
+                (Some("config"), _) => ("config.yaml", config.as_str()),
+                (_, Some("loki")) => ("config.yaml", loki.as_str()),
+                (_, Some("loki-runtime")) => ("runtime-config.yaml", OVERRIDES),
+                _ => continue,
+            };
+            let mount = pod.list("/spec/containers/0/volumeMounts").iter().find(|it| it["name"] == volume["name"]);
+            let path = mount.and_then(|mount| mount["mountPath"].as_str()?.strip_prefix('/')).context("no mount")?;
+            fs::create_dir_all(folder.join(path))?;
+            fs::write(folder.join(path).join(name), text)?;
+        }
+        let args = pod.list("/spec/containers/0/args").iter().filter_map(Value::as_str);
+        let mut command = Command::new(Binaries::locate()?.all_in_one().with_file_name("skaldctl"));
+        // There is no server to wait for.
+        command.args(args.map(|arg| arg.replace("/etc/", "etc/"))).arg("--no-wait").current_dir(folder);
+        command.envs(crate::programs::ENVIRONMENT).env("LOKI_CHUNKS", root().join("docs/example-loki/chunks"));
+        let output = command.output().await?;
+        let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.code() == Some(code) && text.contains(expected), "{settings}: {text}");
+    }
     Ok(())
 }
 

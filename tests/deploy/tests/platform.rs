@@ -372,11 +372,6 @@ fn jobs_have_their_arguments_and_schedule() -> Result<()> {
         ("skald-verify", format!("bucket verify {config}"), None),
         ("skald-dismiss", format!("bucket dismiss --apply {config}"), None),
         ("skald-backup", format!("backup create --repo-config /etc/backup/repo.yaml {config}"), Some("0 3 * * *")),
-        (
-            "skald-import",
-            format!("import loki --config /etc/loki/config.yaml --addr http://skald-gateway {config}"),
-            None,
-        ),
         ("skald-prune", "backup prune --keep-last 7".to_owned(), None),
         ("skald-compact", "bucket compact".to_owned(), None),
     ] {

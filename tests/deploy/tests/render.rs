@@ -82,6 +82,7 @@ fn wrong_values_are_refused_with_a_reason() -> Result<()> {
         ("rules.a/b.f=x", "a/b"),
         ("rules.a.f.name=x", "groups"),
         ("jobs.verify.schedule=@daily", "args"),
+        ("overrides.overrides.shop.retention_period=1y", "list the tenants directly below overrides"),
         ("jobs.a.args={ready},mode=single,storage.backend=filesystem,single.volume.size=", "set single.volume.size"),
         ("extraObjects={text}", "extraObjects: "),
         ("image.digest=latest", "digest"),

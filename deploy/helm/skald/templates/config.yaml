@@ -22,6 +22,9 @@ data:
     defaults:
       {{- toYaml . | nindent 6 }}
     {{- end }}
+    {{- if hasKey (.Values.overrides | default dict) "overrides" }}
+    {{- fail "overrides.overrides: list the tenants directly below overrides, as below loki.runtimeConfig.overrides in Loki's chart" }}
+    {{- end }}
     overrides:
       {{- toYaml .Values.overrides | nindent 6 }}
 {{- if not .Values.existingSecret }}

@@ -64,11 +64,19 @@ spec:
                 {{- range $job.args }}
                 - {{ ternary . (int64 .) (kindIs "string" .) | quote }}
                 {{- end }}
+                {{- $line := join " " $job.args }}
                 {{- /* Only commands that open the bucket accept the flags. */}}
                 {{- $openBucket := list "backup create" "backup restore" "bucket verify" "bucket repair" "bucket dismiss" "import loki" "catalog inspect" "segment inspect" }}
-                {{- if regexMatch (printf "(^| )(%s)( |$)" (join "|" $openBucket)) (join " " $job.args) }}
+                {{- if regexMatch (printf "(^| )(%s)( |$)" (join "|" $openBucket)) $line }}
                 - --config.file=/etc/skald/config.yaml
                 - --config.expand-env
+                {{- end }}
+                {{- /* The import reads /ring and may run queries. Unlike the gateway, the frontends have no login of their own. */}}
+                {{- if and (regexMatch "(^| )import loki( |$)" $line) (not (regexMatch "(^| )--addr[ =]" $line)) }}
+                - --addr={{ include "skald.urlFor" (dict "root" $root "role" "query-frontend") }}
+                {{- if and (include "skald.closed" $root | fromYaml).enabled (not (regexMatch "(^| )--ca-cert[ =]" $line)) }}
+                - --ca-cert=/etc/skald-tls/ca.crt
+                {{- end }}
                 {{- end }}
               {{- include "skald.env" $pod | nindent 14 }}
               securityContext:
