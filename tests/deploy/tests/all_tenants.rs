@@ -39,8 +39,8 @@ fn only_single_sign_on_gets_the_wildcard() -> Result<()> {
         ("mode=microservices", true),
         ("dataSource.config.jsonData.oauthPassThru=false", false),
         ("dataSource.config.jsonData.oauthPassThru=no", false),
-        ("dataSource.config.jsonData=null", false),
-        ("dataSource.config.jsonData=null,config.querier.multi_tenant_queries_enabled=true", false),
+        ("dataSource.config.jsonData.oauthPassThru=null", false),
+        ("dataSource.config.jsonData.oauthPassThru=null,config.querier.multi_tenant_queries_enabled=true", false),
         ("dataSource.enabled=false", false),
         ("config.auth.jwt.issuer=", false),
         ("closed.transition=accept", false),
@@ -71,7 +71,10 @@ fn no_shared_login_reaches_all_tenants() -> Result<()> {
     });
     let expected = linked_source(&render_guide(&[])?)?;
     ensure!(expected["jsonData"]["derivedFields"][0]["datasourceUid"] == "tempo", "{expected}");
-    let all = render_guide(&["--set-json", &format!("dataSource.config={logins}")])?;
+    // `--set-json` would replace the guide's `dataSource.config`, and a file is merged with it.
+    let values = tempfile::NamedTempFile::new()?;
+    fs::write(&values, json!({"dataSource": {"config": logins}}).to_string())?;
+    let all = render_guide(&["-f", values.path().to_str().context("a path")?])?;
     ensure!(linked_source(&all)? == expected, "{}", linked_source(&all)?);
     let with_login = sources(&all)?.into_iter().filter(|source| source["jsonData"]["httpHeaderName2"].is_string());
     ensure!(with_login.count() == 4, "a tenant's data source has lost its login");
