@@ -6,6 +6,7 @@ mod audit;
 mod bounds;
 mod causes;
 mod contrast;
+mod days;
 mod hidden;
 mod metadata;
 mod processes;

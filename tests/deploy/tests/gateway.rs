@@ -13,7 +13,7 @@ use anyhow::{Context, Result, bail, ensure};
 use axum::{
     Router,
     extract::ConnectInfo,
-    http::StatusCode,
+    http::{HeaderMap, StatusCode},
     routing::{self, post},
 };
 use http_body_util::BodyExt;
@@ -273,6 +273,25 @@ async fn pushes_share_connections() -> Result<()> {
     let upstreams = gateway.config.split("\n  upstream ").skip(1);
     let closing = upstreams.filter_map(|rest| rest.split_once('}')).find(|(block, _)| !block.contains("keepalive "));
     ensure!(closing.is_none(), "{closing:?}");
+    serving.abort();
+    Ok(())
+}
+
+/// Without these headers, a ranking silently sees one day at a time.
+#[tokio::test]
+async fn the_range_that_grafana_has_split_reaches_the_frontend() -> Result<()> {
+    const HEADERS: [&str; 2] = ["x-loki-query-group-from", "x-loki-query-group-to"];
+    let listener = TcpListener::bind((own_address(), 0)).await?;
+    let address = listener.local_addr()?.to_string();
+    let echo = async |headers: HeaderMap| format!("{:?}", HEADERS.map(|name| headers.get(name)));
+    let router = Router::new().route("/loki/api/v1/query_range", routing::get(echo));
+    let serving = tokio::spawn(async move { axum::serve(listener, router).await });
+
+    let roles = skald_config::Role::ALL.map(|role| (format!("skald-{}", role.name()), address.clone()));
+    let gateway = Gateway::in_front_of(&roles, &["-f", "deploy/helm/skald/values-production-s3.yaml"]).await?;
+    let request = Access::default().http()?.build()?.get(format!("{}/loki/api/v1/query_range", gateway.url));
+    let text = request.header(HEADERS[0], "1000").header(HEADERS[1], "2000").send().await?.text().await?;
+    ensure!(text == r#"[Some("1000"), Some("2000")]"#, "{text}");
     serving.abort();
     Ok(())
 }

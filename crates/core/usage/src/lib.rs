@@ -6,6 +6,7 @@
 //! - [`DayObjects`]: the stored tables that make up a day.
 //! - [`Report`]: the sums of many days, grouped by labels.
 //! - [`Refusal`]: what a row of the record counts, with its [`Reason`]. [`RefusalReport`] adds such rows up.
+//! - [`MissingLines`]: the rows of the record that queries warn of.
 //!
 //! Not here: clocks, the transport of tables, the bucket.
 
@@ -15,6 +16,7 @@ mod erasure;
 mod expiry;
 mod format;
 mod meter;
+mod missing;
 mod reason;
 mod refusal;
 mod refusal_report;
@@ -27,6 +29,7 @@ mod tests;
 pub use day::{DayObjects, INCREMENT_ID_MIN};
 pub use erasure::{Erasure, LabelValues};
 pub use meter::Meter;
+pub use missing::{MissingLines, MissingTotal, SelectedHours};
 pub use reason::Reason;
 pub use refusal::{Amount, Refusal, first_day_of_refusals};
 pub use refusal_report::{ExpiredLines, ReasonTotal, RefusalReport, RefusalRow, Refusals};

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
 use skald_logql::{
     Expr, LogExpr, TASK_BYTES_MAX,
@@ -12,7 +13,7 @@ use skald_logql::{
     syntax::ast::{InnerQuery, ResultStage},
 };
 use skald_logql_engine::eval::values_in;
-use skald_model::{Direction, TimeRange};
+use skald_model::{Direction, TimeRange, TimeSet};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{
@@ -22,7 +23,8 @@ use crate::{
     log_query::run_ranking,
     merge::Stats,
     metric_query::run_own_instant,
-    request::{RangeRequest, RequestContext, inspect},
+    request::{QueryGroup, RangeRequest, RequestContext, inspect},
+    results_cache::{GroupEntry, GroupResult},
 };
 
 /// Copies of its query that a running task needs: its own, the message, and the message's encoding.
@@ -54,36 +56,93 @@ pub(crate) fn resolve_inner_queries<'a>(
     request: &'a RequestContext,
     text: &'a mut String,
     expr: &'a mut Expr,
-    (start_ns, end_ns): (i64, i64),
+    times: (i64, i64),
 ) -> BoxFuture<'a, Result<InnerResults, QueryError>> {
     Box::pin(async move {
-        let mut inners = Vec::new();
-        for (inner, range) in expr.inner_queries() {
-            inners.push((inner.clone(), times_of(range, start_ns, end_ns)));
-        }
-        if inners.is_empty() {
+        if expr.inner_queries().is_empty() {
             return Ok(InnerResults::default());
         }
-        let mut selections = match &*expr {
-            Expr::Log(log) => vec![inspect::log_selection(log, start_ns, end_ns)],
-            Expr::Metric(metric) => inspect::metric_selections(metric, start_ns, end_ns),
-        };
-        for (inner, (from, to)) in &inners {
-            let inner = Expr::Log(inner.log.clone());
-            selections.extend(inner.all_selectors().into_iter().map(|log| inspect::log_selection(log, from.0, to.0)));
-        }
-        check_size(&engine.dispatcher, request, selections).await?;
-
         let mut stats = Stats::default();
-        let mut values = Vec::new();
-        for (inner, times) in inners {
-            values.push(inner_values(engine, request, inner, times, &mut stats).await?);
-        }
-        let unresolved = expr.clone();
-        (*expr, *text) = engine.dispatcher.work(move || with_values(unresolved, values)).await?;
-        request.memory.charge(text.len() * COPIES_PER_TASK * request.parallelism)?;
-        Ok(InnerResults { hash: Some(xxh3_64(text.as_bytes())), stats })
+        let values = run_inner_queries(engine, request, expr, times, &mut stats).await?;
+        insert_values(engine, request, text, expr, values, stats).await
     })
+}
+
+/// Like [`resolve_inner_queries`], for a request of `group`. The inner queries cover the times of the whole group, and
+/// the group's requests share their values.
+pub(crate) async fn resolve_for_group(
+    engine: &Engine,
+    request: &RequestContext,
+    text: &mut String,
+    expr: &mut Expr,
+    group: &QueryGroup,
+    [own_times, whole_times]: [(i64, i64); 2],
+) -> Result<InnerResults, QueryError> {
+    if expr.inner_queries().is_empty() {
+        return Ok(InnerResults::default());
+    }
+    let mut stats = Stats::default();
+    let subject = format!("values until {} of {text}", whole_times.1);
+    let entry = GroupEntry::new(&engine.cache, request, group, &subject, &inner_times(expr, whole_times));
+    if let Some(GroupResult { warnings, encoded }) = entry.get(&inner_times(expr, own_times), &mut stats).await
+        && let Some(values) = engine.dispatcher.work_on(encoded.len(), move || Ok(decode_values(&encoded))).await?
+    {
+        stats.warnings = warnings;
+        return insert_values(engine, request, text, expr, values, stats).await;
+    }
+
+    let before = entry.begin(&mut stats).await;
+    let observed = before.as_ref().map_or(request, |before| &before.request);
+    let values = run_inner_queries(engine, observed, expr, whole_times, &mut stats).await?;
+    let (encoded, values) = engine.dispatcher.work(move || Ok((encode_values(&values), values))).await?;
+    if let Some(before) = before {
+        entry.put(before, GroupResult { warnings: stats.warnings.clone(), encoded }, &mut stats).await?;
+    }
+    insert_values(engine, request, text, expr, values, stats).await
+}
+
+/// Returns the times that the inner queries of `expr` read.
+fn inner_times(expr: &Expr, (start_ns, end_ns): (i64, i64)) -> TimeSet {
+    TimeSet::union(expr.inner_queries().into_iter().map(|(_, range)| times_of(range, start_ns, end_ns)))
+}
+
+fn encode_values(lists: &[Vec<String>]) -> Bytes {
+    serde_json::to_vec(lists).unwrap_or_default().into()
+}
+
+fn decode_values(encoded: &[u8]) -> Option<Vec<Vec<String>>> {
+    serde_json::from_slice(encoded).ok()
+}
+
+/// Returns the values of each inner query of `expr`.
+async fn run_inner_queries(
+    engine: &Engine,
+    request: &RequestContext,
+    expr: &Expr,
+    (start_ns, end_ns): (i64, i64),
+    stats: &mut Stats,
+) -> Result<Vec<Vec<String>>, QueryError> {
+    check_size(&engine.dispatcher, request, inspect::all_selections(expr, start_ns, end_ns)).await?;
+    let mut values = Vec::new();
+    for (inner, range) in expr.inner_queries() {
+        values.push(inner_values(engine, request, inner.clone(), times_of(range, start_ns, end_ns), stats).await?);
+    }
+    Ok(values)
+}
+
+/// Puts `values` in the place of the inner queries of `expr` and of its `text`.
+async fn insert_values(
+    engine: &Engine,
+    request: &RequestContext,
+    text: &mut String,
+    expr: &mut Expr,
+    values: Vec<Vec<String>>,
+    stats: Stats,
+) -> Result<InnerResults, QueryError> {
+    let unresolved = expr.clone();
+    (*expr, *text) = engine.dispatcher.work(move || with_values(unresolved, values)).await?;
+    request.memory.charge(text.len() * COPIES_PER_TASK * request.parallelism)?;
+    Ok(InnerResults { hash: Some(xxh3_64(text.as_bytes())), stats })
 }
 
 /// Like [`resolve_inner_queries`], for the log query of `range`.

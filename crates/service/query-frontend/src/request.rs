@@ -1,4 +1,4 @@
-//! One request: its [`params`], its [`caller`], and the tenants and streams of its [`scope`].
+//! One request: its [`params`], its [`caller`], its [`group`], and the tenants and streams of its [`scope`].
 //!
 //! [`check`] applies the limits before the query runs, and [`inspect`] finds the streams and times that it reads. The
 //! [`context`] then goes with every task, has the [`ticket`], and collects the [`omissions`].
@@ -6,6 +6,7 @@
 mod caller;
 pub(crate) mod check;
 mod context;
+mod group;
 pub(crate) mod inspect;
 mod metadata_bounds;
 mod omissions;
@@ -16,8 +17,9 @@ mod ticket;
 
 pub(crate) use caller::Caller;
 pub(crate) use context::{Purpose, ReadStateSink, RequestContext, tenant_budget};
+pub(crate) use group::{GroupHeaders, QueryGroup};
 pub(crate) use metadata_bounds::MetadataBounds;
-pub(crate) use omissions::Omissions;
+pub(crate) use omissions::{Omissions, describe_times};
 pub(crate) use params::{
     FieldsRequest, InstantRequest, RangeRequest, StreamsRequest, bad_parameter, positive, step, takes_all_fields,
     time_range,

@@ -1,7 +1,8 @@
 //! The results cache for metric queries. A cached result is used only while it cannot have changed.
 //!
 //! An entry holds the results of one split of a query ([`extents`]), with cache validators for the times that they read
-//! ([`reach`]). A query with very many splits keeps several in one entry.
+//! ([`reach`]). A query with very many splits keeps several in one entry. [`groups`] keeps what the days of
+//! one query of Grafana share, for a minute and by a rule of its own.
 //!
 //! # Reading path
 //!
@@ -17,6 +18,7 @@
 //!    writes the entries.
 
 mod extents;
+mod groups;
 mod keys;
 mod lookup;
 mod partials;
@@ -32,6 +34,7 @@ use skald_runtime::Clock;
 use skald_wire::task::MetricTask;
 
 pub use extents::RESULT_REWRITE_AGE_MAX;
+pub(crate) use groups::{GroupEntry, GroupResult};
 pub(crate) use keys::QueryHash;
 pub(crate) use lookup::{CachedQuery, context_for_cache};
 pub(crate) use partials::{Granularity, may_have_partials, step_from_partials};

@@ -18,6 +18,7 @@ use crate::{
     engine::Engine,
     http::{self, RouteState, TailProxy},
     metrics::Metrics,
+    refusal_record::RefusalRecord,
     results_cache::ResultsCache,
 };
 
@@ -27,7 +28,7 @@ pub struct QueryFrontendParts<'a> {
     pub schedulers: Schedulers,
     /// Schedulers for retries, and for all tasks while `schedulers` fail. They lead to the queriers of other processes.
     pub spare_schedulers: Schedulers,
-    /// Index gateways to ask for usage.
+    /// Index gateways to ask for usage and refusals.
     pub gateways: UsageGateways,
     /// The rulers, whose queries have room of their own.
     pub rulers: Rulers,
@@ -65,7 +66,7 @@ pub struct QueryFrontend {
 }
 
 impl QueryFrontend {
-    /// Assembles a frontend.
+    /// Assembles a frontend, and starts its task on the current runtime.
     pub fn start(parts: QueryFrontendParts<'_>) -> Arc<Self> {
         let metrics = Arc::new(Metrics::new(parts.registry));
         let tails = TailProxy::new(
@@ -85,8 +86,9 @@ impl QueryFrontend {
             meter,
         ));
         let cache = ResultsCache { store: parts.cache, dispatcher: dispatcher.clone(), clock: parts.clock.clone() };
-        let engine =
-            Engine { dispatcher, cache, gateways: parts.gateways, align_with_step: parts.align_queries_with_step };
+        let refusals = RefusalRecord::start(parts.gateways.clone(), dispatcher.clone(), parts.memory.clone());
+        let align_with_step = parts.align_queries_with_step;
+        let engine = Engine { dispatcher, cache, gateways: parts.gateways, refusals, align_with_step };
         let shared = RouteState {
             engine: Arc::new(engine),
             limits: parts.limits,

@@ -246,7 +246,8 @@ async fn every_reason_is_counted_by_two_distributors_across_restarts() -> Result
 #[tokio::test(flavor = "multi_thread")]
 async fn a_team_learns_of_its_own_refusals_only() -> Result<()> {
     let red = user("red", &["t"], &["query"], &json!({"t": "{team=`red`}"}));
-    let skald = Skald::start(vec![red], &["-limits_config.max_line_size=5"]).await?;
+    let settings = ["-limits_config.max_line_size=5", "-querier.multi_tenant_queries_enabled=true"];
+    let skald = Skald::start(vec![red], &settings).await?;
     let (admin, red) = (skald.as_user("admin", "t"), skald.as_user("red", "t"));
     push(&admin, "{\"streams\":", 400).await?;
     push(&skald.as_user("admin", "u"), &body(&json!({"team": "red", "app": "u"}), now(), &json!({})), 400).await?;
@@ -289,6 +290,25 @@ async fn a_team_learns_of_its_own_refusals_only() -> Result<()> {
     let text = String::from_utf8_lossy(&output.stdout);
     let is_told = text.contains(r#"app="report""#) && text.contains(Reason::LineTooLong.text());
     ensure!(output.status.success() && is_told && !text.contains("blue"), "{output:?}");
+
+    let body_of = async |caller: &Caller, query: &str| {
+        anyhow::Ok(caller.get("/loki/api/v1/query_range", &[("query", query)]).await?.1)
+    };
+    until("queries warn", async || Ok(body_of(&red, "{app=`report`}").await?.contains("did not store"))).await?;
+    let both = skald.as_user("admin", "t|u");
+    for (caller, query, expect) in [
+        (&red, "{team=~`.+`}", Some("did not store 1 line of")),
+        (&red, "{team=`blue`}", None),
+        (&red, "{team=`red`} | logfmt | id in ({team=`blue`} | logfmt)", Some("did not store 1 line of")),
+        (&admin, "{team=~`.+`}", Some("did not store 2 lines of")),
+        (&both, "{team=~`.+`}", Some("did not store 3 lines of")),
+        (&both, "{__tenant_id__=`u`}", Some("did not store 1 line of")),
+        (&both, "{team=`blue`, __tenant_id__=`u`}", None),
+    ] {
+        let text = body_of(caller, query).await?;
+        let is_right = expect.map_or(!text.contains("did not store"), |warning| text.contains(warning));
+        ensure!(text.contains(r#""status":"success""#) && is_right, "{query}: {text}");
+    }
     Ok(())
 }
 

@@ -354,6 +354,8 @@ paths:
         - {name: cursor, in: query, schema: {type: string}, description: "`new` reads a log query in pages. Each page but the last has a `data.cursor`, which asks for the next."}
         - {$ref: "#/components/parameters/lineFields"}
         - {$ref: "#/components/parameters/explain"}
+        - {name: X-Loki-Query-Group-From, in: header, schema: {type: integer}, description: "A header. The start of the range that Grafana has split into days, in milliseconds. Inner queries and rankings cover that range."}
+        - {name: X-Loki-Query-Group-To, in: header, schema: {type: integer}, description: "A header. The end of that range, in milliseconds."}
         - {$ref: "#/components/parameters/noOptimizations"}
       responses:
         "200": {$ref: "#/components/responses/lines"}

@@ -30,8 +30,7 @@ impl RefusalsRequest {
     /// Parses the parameters. The range starts no earlier than `earliest_ns` or the record, and is widened to whole hours.
     pub(crate) fn parse(params: &Params, now_ns: i64, earliest_ns: i64) -> Result<Self, QueryError> {
         let (start_ns, end_ns) = request::time_range(params, now_ns)?;
-        let recorded_ns = i64::from(first_day_of_refusals(now_ns)) * DAY_HOURS * HOUR_NS;
-        let hours = whole_hours(start_ns.max(earliest_ns).max(recorded_ns), end_ns);
+        let hours = whole_hours(start_ns.max(earliest_ns).max(start_of_record(now_ns)), end_ns);
         Ok(Self { hours, limit: request::positive(params, "limit", ROWS_DEFAULT)? as usize, is_of_query: false })
     }
 
@@ -39,6 +38,11 @@ impl RefusalsRequest {
     pub(super) fn of_query(start_ns: i64, end_ns: i64) -> Self {
         Self { hours: whole_hours(start_ns, end_ns), limit: 0, is_of_query: true }
     }
+}
+
+/// Returns the first time that the record covers at `now_ns`.
+pub(super) fn start_of_record(now_ns: i64) -> i64 {
+    i64::from(first_day_of_refusals(now_ns)) * DAY_HOURS * HOUR_NS
 }
 
 /// Returns the refusals of the streams that a selector selects in a scope, or else those of all tenants, with warnings.

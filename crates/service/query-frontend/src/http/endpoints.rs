@@ -18,7 +18,7 @@ use crate::{
     error::QueryError,
     merge::Stats,
     metric_query::largest,
-    request::{RequestContext, Scope, StreamsRequest, check},
+    request::{GroupHeaders, RequestContext, Scope, StreamsRequest, check},
 };
 
 use explore::{contrast, detected_labels, fields, index_stats, labels, patterns, streams, volume};
@@ -64,6 +64,8 @@ pub(crate) struct Call {
     pub(crate) warns_only_on_series: bool,
     /// The client is Grafana's Logs Drilldown.
     pub(crate) is_drilldown: bool,
+    /// Set if Grafana has split the range of the query.
+    pub(crate) group: Option<GroupHeaders>,
 }
 
 /// The parts of a request that its explanation depends on.

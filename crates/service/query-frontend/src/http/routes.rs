@@ -40,7 +40,8 @@ use crate::{
     explore::{RefusalsRequest, UsageRequest, report_refusals, report_usage_of_tenants, usage_body},
     metric_query::largest,
     request::{
-        Caller, InstantRequest, MetadataBounds, Omissions, RequestContext, Scope, Ticket, tenant_budget, time_range,
+        Caller, GroupHeaders, InstantRequest, MetadataBounds, Omissions, RequestContext, Scope, Ticket, tenant_budget,
+        time_range,
     },
 };
 
@@ -211,6 +212,7 @@ async fn serve_inner(
         categorize: wants_categorized_labels(&parts.headers),
         warns_only_on_series: super::grafana::warns_only_on_series(&parts.headers),
         is_drilldown: largest::is_drilldown(&parts.headers),
+        group: GroupHeaders::of(&parts.headers),
     };
     let tenant = scope.name();
     let user = parts.extensions.get::<Arc<User>>().map(|user| user.name());

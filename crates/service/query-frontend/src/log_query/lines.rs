@@ -55,10 +55,7 @@ impl LinesQuery {
                 let count = wanted.min(ranking.count.into());
                 check::entries(count, limits).map(|()| count)
             }
-            Some(ResultStage::Ranked(_)) => Ok(match limits.max_entries_limit_per_query {
-                0 => wanted.min(GROUPED_LINES_MAX),
-                max => wanted.min(max.into()),
-            }),
+            Some(ResultStage::Ranked(_)) => Ok(wanted.min(ranked_lines_max(limits))),
             Some(ResultStage::Context { before, after }) if limits.max_entries_limit_per_query > 0 => {
                 let lines = u64::from(before + 1 + after);
                 check::entries(lines, limits)?;
@@ -66,6 +63,14 @@ impl LinesQuery {
             }
             _ => Ok(wanted),
         }
+    }
+}
+
+/// Returns the limit on the lines of all groups of a ranking.
+pub(super) fn ranked_lines_max(limits: &Limits) -> u64 {
+    match limits.max_entries_limit_per_query {
+        0 => GROUPED_LINES_MAX,
+        max => max.into(),
     }
 }
 

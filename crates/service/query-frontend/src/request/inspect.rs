@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use skald_logql::{LogExpr, MetricExpr};
+use skald_logql::{Expr, LogExpr, MetricExpr, inner::times_of};
 use skald_wire::task::{Listing, StreamsTask, requested_range};
 
 /// Returns a task for the streams that a log query reads.
@@ -28,6 +28,21 @@ pub(crate) fn metric_selections(expr: &MetricExpr, start_ns: i64, end_ns: i64) -
             selections.push(selection);
         }
     });
+    selections
+}
+
+/// Returns the selections of a query and of its inner queries. The times are the range of a log query, or the first and
+/// last step of a metric query.
+pub(crate) fn all_selections(expr: &Expr, start_ns: i64, end_ns: i64) -> Vec<StreamsTask> {
+    let mut selections = match expr {
+        Expr::Log(log) => vec![log_selection(log, start_ns, end_ns)],
+        Expr::Metric(metric) => metric_selections(metric, start_ns, end_ns),
+    };
+    for (inner, range) in expr.inner_queries() {
+        let (from, to) = times_of(range, start_ns, end_ns);
+        let inner = Expr::Log(inner.log.clone());
+        selections.extend(inner.all_selectors().into_iter().map(|log| log_selection(log, from.0, to.0)));
+    }
     selections
 }
 

@@ -54,7 +54,7 @@ impl Omissions {
             let read = known.iter().filter(|omission| omission.is_read && omission.cause() == cause);
             let ranges = read.map(|omission| (omission.from_ns, omission.to_ns));
             let Some((from_ns, to_ns)) = ranges.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1))) else { continue };
-            let times = describe(from_ns, to_ns);
+            let times = describe_times(from_ns, to_ns);
             warnings.push(match cause {
                 Cause::GivenUp => format!("{MAY_LACK_LINES} {times}, which were lost and have been given up"),
                 Cause::Forgotten => format!("{MAY_LACK_LINES} {times}, which only forgotten ingesters had"),
@@ -68,7 +68,7 @@ impl Omissions {
 }
 
 /// Names a time range, widened to whole seconds.
-fn describe(from_ns: i64, to_ns: i64) -> String {
+pub(crate) fn describe_times(from_ns: i64, to_ns: i64) -> String {
     const SECOND_NS: i64 = 1_000_000_000;
     let time = |seconds| jiff::Timestamp::from_second(seconds).expect("every i64 of nanoseconds is in jiff's range");
     let end = time(to_ns.saturating_add(SECOND_NS - 1).div_euclid(SECOND_NS));

@@ -5,7 +5,10 @@ use skald_logql::SEMANTICS_VERSION;
 use skald_model::TenantId;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::{dispatch::split::StepSplit, request::RequestContext};
+use crate::{
+    dispatch::split::StepSplit,
+    request::{QueryGroup, RequestContext},
+};
 
 /// Keeps entries apart from those of versions that do not check the read state.
 const KEY_VERSION: u32 = 2;
@@ -26,6 +29,16 @@ pub(crate) fn granularity_key(request: &RequestContext, query: &str, now_ns: i64
     const HOUR_NS: i64 = 3600 * 1_000_000_000;
     let hash = QueryHash::of(&format!("detail of {}", request.scope.cached_as(query)));
     key(&request.scope.sources()[0].tenant, hash, 1, HOUR_NS, StepSplit { start_ns: now_ns, end_ns: now_ns })
+}
+
+/// Returns the key of a result that the requests of `group` share. Users share it only if their selectors are equal, and
+/// so are the limits that change or refuse the result.
+pub(super) fn group_key(request: &RequestContext, group: &QueryGroup, subject: &str) -> String {
+    let limits = &request.limits;
+    let limits =
+        (limits.max_query_lookback.as_nanos(), limits.max_entries_limit_per_query, limits.max_query_bytes_read.bytes());
+    let hash = QueryHash::of(&format!("group {:?} {limits:?} of {}", group.named_ns, request.scope.cached_as(subject)));
+    key(&request.scope.sources()[0].tenant, hash, 1, 0, StepSplit { start_ns: 0, end_ns: 0 })
 }
 
 /// Returns the cache key of a split, a hash of everything that affects the result. The tenant is prefixed with its

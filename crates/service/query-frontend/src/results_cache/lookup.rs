@@ -91,10 +91,7 @@ pub(crate) async fn look_up(
     stats: &mut Stats,
 ) -> Vec<CachedSplit> {
     if let Some(store) = cache.store_for(request) {
-        let timeout = match request.caller.has_ruler_token {
-            true => RULE_LOOKUP_TIMEOUT,
-            false => request.deadline.saturating_duration_since(Instant::now()) / LOOKUP_TIME_DIVISOR,
-        };
+        let timeout = lookup_timeout(request);
         let lookup = tokio::time::timeout(timeout, try_look_up(cache, request, store, query, splits.clone(), stats));
         match lookup.await.unwrap_or_else(|_| Err(QueryError::timed_out())) {
             Ok(found) => {
@@ -108,6 +105,14 @@ pub(crate) async fn look_up(
         }
     }
     splits.into_iter().map(CachedSplit::uncached).collect()
+}
+
+/// Returns the time after which a request gives up its lookup.
+pub(super) fn lookup_timeout(request: &RequestContext) -> Duration {
+    match request.caller.has_ruler_token {
+        true => RULE_LOOKUP_TIMEOUT,
+        false => request.deadline.saturating_duration_since(Instant::now()) / LOOKUP_TIME_DIVISOR,
+    }
 }
 
 async fn try_look_up(

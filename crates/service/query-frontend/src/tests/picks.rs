@@ -26,7 +26,7 @@ fn took_ms(n: usize) -> usize {
     n * 77 % LINES * 10
 }
 
-fn querier(task: &Task) -> Result<Outcome, RpcError> {
+pub(super) fn querier(task: &Task) -> Result<Outcome, RpcError> {
     with_arrivals(task, |n| n / STREAMS)
 }
 

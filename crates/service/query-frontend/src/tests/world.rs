@@ -2,7 +2,7 @@
 
 use std::sync::{
     Arc,
-    atomic::{AtomicBool, AtomicUsize, Ordering},
+    atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering},
 };
 
 use async_trait::async_trait;
@@ -17,7 +17,7 @@ use skald_runtime::Clock;
 use skald_server::Workers;
 use skald_wire::{
     RpcError,
-    api::{RpcStream, SchedulerApi},
+    api::{RpcStream, SchedulerApi, UsageApi},
     pb::{self, query_task::Task, task_outcome::Outcome},
 };
 use tower::ServiceExt;
@@ -98,6 +98,9 @@ pub(super) struct World {
     /// Number of upcoming lookups that find no scheduler.
     pub(super) absences: Arc<AtomicUsize>,
     pub(super) spares: Arc<Mutex<Vec<(String, Arc<dyn SchedulerApi>)>>>,
+    pub(super) gateways: Arc<Mutex<Vec<Arc<dyn UsageApi>>>>,
+    /// The time of the frontend's clock.
+    pub(super) now_ns: Arc<AtomicI64>,
 }
 
 impl World {
@@ -132,10 +135,12 @@ impl World {
         };
         let spares = Arc::new(Mutex::new(Vec::new()));
         let listed = spares.clone();
+        let (gateways, now_ns) = (Arc::new(Mutex::new(Vec::new())), Arc::new(AtomicI64::new(NOW)));
+        let (live_gateways, time) = (gateways.clone(), now_ns.clone());
         let memory = Memory::unlimited();
         let frontend = QueryFrontend::start(QueryFrontendParts {
             spare_schedulers: Arc::new(move || listed.lock().clone()),
-            gateways: Arc::new(Vec::new),
+            gateways: Arc::new(move || live_gateways.lock().clone()),
             schedulers: Arc::new(schedulers),
             limits: LimitsHandle::new(LimitsTable::new(limits)),
             cache: Some(cache),
@@ -148,10 +153,10 @@ impl World {
             tail_proxy_url: String::new(),
             dialer: skald_server::Dialer::default(),
             memory: memory.clone(),
-            clock: Clock::fixed(NOW),
+            clock: Clock::new(move || time.load(Ordering::Relaxed)),
             registry: &mut Registry::default(),
         });
-        Self { scheduler, frontend, memory, absences, spares }
+        Self { scheduler, frontend, memory, absences, spares, gateways, now_ns }
     }
 
     /// Status and body without statistics.
@@ -178,7 +183,8 @@ impl World {
         (status, without_statistics(&text))
     }
 
-    async fn answer(&self, request: Request<Body>) -> (u16, String) {
+    /// Status and body.
+    pub(super) async fn answer(&self, request: Request<Body>) -> (u16, String) {
         let response = self.frontend.router().oneshot(request).await.unwrap();
         let status = response.status().as_u16();
         let bytes = axum::body::to_bytes(response.into_body(), 1 << 20).await.unwrap();

@@ -1,7 +1,10 @@
 //! Endpoints that run a LogQL query: range, instant, export and legacy.
 
 use bytes::Bytes;
-use skald_logql::{Expr, MetricExpr};
+use skald_logql::{
+    Expr, MetricExpr,
+    syntax::ast::{ResultStage, Stage},
+};
 use skald_model::{Direction, ErrorCode, Labels};
 
 use super::{Call, ExplainRequest, encode, parsed};
@@ -9,17 +12,17 @@ use crate::{
     dispatch::split,
     engine::Engine,
     error::{QueryError, unexpected_outcome},
-    explore::MetadataHint,
+    explore::{MetadataHint, warn_of_missing_lines},
     http::{
         explain::explain,
         response::{self, StreamsBody},
         sending::ResponseBody,
     },
-    inner_query::{InnerResults, resolve_inner_queries, resolve_log},
-    log_query::{Cursor, Export, Format, LinesQuery, Page, read_lines, run_log_query},
+    inner_query::{InnerResults, resolve_for_group, resolve_inner_queries, resolve_log},
+    log_query::{Cursor, Export, Format, LinesQuery, Page, read_group_ranking, read_lines, run_log_query},
     merge::{Series, Stats},
     metric_query::{aligned_steps, run_instant_query, run_range_query},
-    request::{InstantRequest, RangeRequest, check, takes_all_fields},
+    request::{InstantRequest, QueryGroup, RangeRequest, check, takes_all_fields},
 };
 
 pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, QueryError> {
@@ -31,26 +34,21 @@ pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, 
     }
     let times = check::time_range(range.start_ns, range.end_ns, call.now_ns, limits)?;
     let mut range = times.map(|(start_ns, end_ns)| RangeRequest { start_ns, end_ns, ..range.clone() });
-    let mut inner = InnerResults::default();
-    if let Some(range) = &mut range {
-        let mut times = (range.start_ns, range.end_ns);
-        if let Expr::Metric(metric) = &expr {
-            range.start_ns = range.start_ns.max(first_step(call, metric, range.end_ns, range.step_ns)?);
-            let steps = aligned_steps(engine, &call.request, range);
-            times = (steps.start_ns, steps.end_ns);
-        }
-        inner = resolve_inner_queries(engine, &call.request, &mut range.query, &mut expr, times).await?;
-    }
+    let Prepared { inner, group, warnings } = match &mut range {
+        Some(range) => prepare(engine, call, range, &mut expr).await?,
+        None => Prepared::default(),
+    };
     let explain_request = call.explain_request();
     match &expr {
         Expr::Log(log) => {
             let query = range.clone().map(|range| LinesQuery::new(range, log.clone()));
             let keeps_order = query.as_ref().is_some_and(LinesQuery::is_ordered_by_value);
             let Page { parts, mut stats, next } = match query {
-                Some(query) => page(engine, call, query, inner.hash).await?,
+                Some(query) => page(engine, call, query, group, inner.hash).await?,
                 None => Default::default(),
             };
             inner.add_to(&mut stats);
+            stats.warnings.extend(warnings);
             let mut stats = call.shown(stats, &parts);
             let direction = range.map_or(Direction::Backward, |r| r.direction);
             let (categorize, has_fields) = (call.categorize, takes_all_fields(&call.params)?);
@@ -84,10 +82,12 @@ pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, 
                 }
                 None => Default::default(),
             };
-            if series.is_empty() && call.warns_only_on_series && !call.request.omissions.warnings().is_empty() {
+            let may_lack_lines = !warnings.is_empty() || !call.request.omissions.warnings().is_empty();
+            if series.is_empty() && call.warns_only_on_series && may_lack_lines {
                 series.push(Series { labels: Labels::empty(), samples: Vec::new() });
             }
             inner.add_to(&mut stats);
+            stats.warnings.extend(warnings);
             let mut stats = call.shown(stats, &[]);
             let write = move || {
                 add_explanation(explain_request, &expr, &mut stats)?;
@@ -98,7 +98,72 @@ pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, 
     }
 }
 
-async fn page(engine: &Engine, call: &Call, mut query: LinesQuery, values: Option<u64>) -> Result<Page, QueryError> {
+/// The findings of the steps before a range query runs.
+#[derive(Default)]
+struct Prepared {
+    inner: InnerResults,
+    /// Set if the result depends on the other days of Grafana's range.
+    group: Option<QueryGroup>,
+    warnings: Vec<String>,
+}
+
+/// Replaces the inner queries in `expr` and in the text of `range`, and finds the warnings that need no result.
+async fn prepare(
+    engine: &Engine,
+    call: &Call,
+    range: &mut RangeRequest,
+    expr: &mut Expr,
+) -> Result<Prepared, QueryError> {
+    let request = &call.request;
+    let (mut group, mut warnings) = (None, Vec::new());
+    if let Some(headers) = call.group
+        && depends_on_whole_range(expr)
+    {
+        match headers.group(expr, range, call.now_ns, &request.limits) {
+            Ok(found) => group = Some(found),
+            Err(warning) => warnings.push(warning),
+        }
+    }
+    let times = fit_steps(engine, call, range, expr)?;
+    if is_first_page(call) {
+        warnings.extend(warn_of_missing_lines(engine, request, expr, times, call.now_ns).await);
+    }
+    let inner = match &group {
+        Some(group) => {
+            let whole_times = fit_steps(engine, call, &mut group.whole(range), expr)?;
+            resolve_for_group(engine, request, &mut range.query, expr, group, [times, whole_times]).await?
+        }
+        None => resolve_inner_queries(engine, request, &mut range.query, expr, times).await?,
+    };
+    Ok(Prepared { inner, group, warnings })
+}
+
+/// Returns whether `expr` has an inner query or a ranking. Metric queries ignore rankings.
+fn depends_on_whole_range(expr: &Expr) -> bool {
+    let is_ranking = |stage: &Stage| matches!(stage, Stage::Result(ResultStage::Ranked(_)));
+    matches!(expr, Expr::Log(log) if log.stages.iter().any(is_ranking)) || !expr.inner_queries().is_empty()
+}
+
+/// Moves the start of a metric query to its [`first_step`], and returns its first and last step. Returns the range of a
+/// log query.
+fn fit_steps(engine: &Engine, call: &Call, range: &mut RangeRequest, expr: &Expr) -> Result<(i64, i64), QueryError> {
+    let Expr::Metric(metric) = expr else { return Ok((range.start_ns, range.end_ns)) };
+    range.start_ns = range.start_ns.max(first_step(call, metric, range.end_ns, range.step_ns)?);
+    let steps = aligned_steps(engine, &call.request, range);
+    Ok((steps.start_ns, steps.end_ns))
+}
+
+fn is_first_page(call: &Call) -> bool {
+    matches!(call.params.get("cursor"), "" | "new")
+}
+
+async fn page(
+    engine: &Engine,
+    call: &Call,
+    mut query: LinesQuery,
+    group: Option<QueryGroup>,
+    values: Option<u64>,
+) -> Result<Page, QueryError> {
     let cursor = match call.params.get("cursor") {
         "" => None,
         "new" => Some(Cursor::first(query.range.direction)),
@@ -107,9 +172,16 @@ async fn page(engine: &Engine, call: &Call, mut query: LinesQuery, values: Optio
     if query.is_ranked() && call.params.get("limit").is_empty() {
         query.range.limit = u64::MAX;
     }
-    let (mut page, _) = read_lines(&engine.dispatcher, &call.request, &query, &query.range, cursor).await?;
+    let (mut page, is_first) = match group {
+        // Only the statistics of a group's first request are certain to tell whether the query selects streams.
+        Some(group) if query.is_ranked() => {
+            (read_group_ranking(&engine.cache, &call.request, &query, &group).await?, group.is_first)
+        }
+        _ => {
+            (read_lines(&engine.dispatcher, &call.request, &query, &query.range, cursor).await?.0, is_first_page(call))
+        }
+    };
     page.stats.warnings.extend(query.expr.warning());
-    let is_first = matches!(call.params.get("cursor"), "" | "new");
     if is_first && page.count() == 0 && !page.stats.has_streams() && !call.request.caller.needs_all_lines() {
         let hint = MetadataHint::find(&engine.dispatcher, &call.request, &query.expr, query.range.times()).await;
         page.stats.warnings.extend(hint.map(|hint| hint.text()));
@@ -163,6 +235,7 @@ pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, Query
         return Ok(response::vector_body(&[], &call.shown(Stats::default(), &[])).into());
     }
     first_step(call, metric, time_ns, 0)?;
+    let warnings = warn_of_missing_lines(engine, &call.request, &expr, (time_ns, time_ns), call.now_ns).await;
     let inner = resolve_inner_queries(engine, &call.request, &mut instant.query, &mut expr, (time_ns, time_ns)).await?;
     let Expr::Metric(metric) = &expr else { return Err(unexpected_outcome()) };
     // Each series of a rule is an alert or a recorded series, and Logs Drilldown draws a panel for each.
@@ -182,6 +255,7 @@ pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, Query
     }
     let (series, scalar, mut stats) = result?;
     inner.add_to(&mut stats);
+    stats.warnings.extend(warnings);
     let mut stats = call.shown(stats, &[]);
     let explain_request = call.explain_request();
     // The cost of an explanation depends on the query, not on the result.

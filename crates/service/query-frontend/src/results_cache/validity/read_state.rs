@@ -9,6 +9,7 @@ use std::collections::HashMap;
 use skald_logql::SEMANTICS_VERSION;
 use skald_model::{TenantId, TimeRange, TimeSet, Timestamp};
 use skald_wire::pb;
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::request::{Purpose, ReadStateSink};
 
@@ -58,6 +59,16 @@ impl ReadStates {
     pub(crate) fn agree_on(&self, (from, to): TimeRange) -> bool {
         let mut horizons = self.tenants.values().flat_map(|agreement| &agreement.horizons_ns);
         !self.is_spoiled && horizons.all(|&(earliest, latest)| latest <= from.0 || earliest >= to.0)
+    }
+
+    /// Returns a hash of the pending delete requests of all tenants, if the tasks agree on their state.
+    pub(crate) fn deletions(&self) -> Option<u64> {
+        if self.is_spoiled {
+            return None;
+        }
+        let mut all = Vec::from_iter(self.tenants.iter().map(|(tenant, it)| (tenant.as_str(), it.deletions)));
+        all.sort_unstable();
+        Some(xxh3_64(format!("{all:?}").as_bytes()))
     }
 }
 
