@@ -109,20 +109,6 @@ impl Deletion {
         })
     }
 
-    /// Returns the request as Loki 4.0 reads it, where a removed label frees its name, or `None` if that changes nothing.
-    ///
-    /// # Errors
-    /// When the query is invalid.
-    pub fn freeing_removed_names(&self) -> Result<Option<Self>, DeletionError> {
-        let log = LogExpr { matchers: self.matchers.clone(), stages: self.stages.clone() };
-        if !log.parses_after_removal() {
-            return Ok(None);
-        }
-        let pipeline = Some(Ok(Pipeline::compile(&log, self.through)?));
-        // A screen keeps removed names, so it must not see these stages.
-        Ok(Some(Self { matchers: log.matchers, stages: Vec::new(), pipeline, exceeded_limit: None, ..*self }))
-    }
-
     /// Covers the rows on which a template reaches its limit, instead of failing.
     pub fn hiding_undecided(self) -> Self {
         Self { hides_undecided: true, ..self }
@@ -361,7 +347,8 @@ mod tests {
                 let mut hidden = [[false; 2]; 2];
                 let mut deletion = Deletion::new(&query, Timestamp(0), Timestamp(9)).unwrap();
                 deletion.mark(&rows, None, &mut hidden[0]).unwrap();
-                deletion.freeing_removed_names().unwrap().unwrap().mark(&rows, None, &mut hidden[1]).unwrap();
+                let mut of_loki_4 = Deletion::freeing_removed_names(&query, Timestamp(0), Timestamp(9)).unwrap();
+                of_loki_4.mark(&rows, None, &mut hidden[1]).unwrap();
                 assert_eq!(hidden, expect, "{query}");
                 assert!(crate::parse_request(&query).unwrap_err().contains("removes a label"), "{query}");
             }
