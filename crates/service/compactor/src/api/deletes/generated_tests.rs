@@ -186,6 +186,7 @@ impl World {
 fn a_new_request_removes_only_shown_lines_and_no_failed_line_unless_it_asks() {
     let settings = DemoteLabels { metadata: vec!["pod".into()], ..DemoteLabels::default() };
     let (mut sparing, mut asking, mut refused, mut without_remedy) = (0, 0, 0, 0);
+    let mut judged = REQUESTS;
     for seed in 0..REQUESTS {
         let random = &mut StdRng::seed_from_u64(seed);
         let bound = BOUNDS.choose(random).unwrap().map(|it| Bound::parse(it).unwrap()).unwrap_or_default();
@@ -194,6 +195,7 @@ fn a_new_request_removes_only_shown_lines_and_no_failed_line_unless_it_asks() {
         let query = format!("{selector} {}", stages.join(" "));
         if parse_stored(&query).unwrap().parses_after_removal() {
             assert_eq!(world.removed(&query), None, "seed {seed}");
+            judged -= 1;
             continue;
         }
         let asks = ASKS.iter().any(|ask| query.contains(ask));
@@ -222,7 +224,8 @@ fn a_new_request_removes_only_shown_lines_and_no_failed_line_unless_it_asks() {
             }
         }
     }
-    let counts = format!("{sparing} spare, {asking} ask, {refused} are refused, {without_remedy} have no remedy");
-    assert!(sparing > REQUESTS / 5 && asking > REQUESTS / 20, "{counts}");
-    assert!(refused < REQUESTS / 10 && without_remedy < sparing / 5, "{counts}");
+    let counts =
+        format!("of {judged}, {sparing} spare, {asking} ask, {refused} are refused, {without_remedy} have no remedy");
+    assert!(judged > REQUESTS * 3 / 4 && sparing > judged / 5 && asking > judged / 20, "{counts}");
+    assert!(refused < judged / 10 && without_remedy < sparing / 5, "{counts}");
 }
