@@ -41,13 +41,13 @@ pub(super) fn samples(range: &RangeAggregation, rows: &[Row], times: &[i64], len
     let mut rows =
         Vec::from_iter(selected(log, rows).filter(|row| times.iter().any(|time| inside(range, row.time, *time))));
     rows.sort_by_cached_key(|row| (row.time, Labels::from_pairs(row.stream.iter()).hash64(), row.arrival));
+    let asks = asks_for_errors(&range.range);
     for row in rows {
         let mut record = Record::new(row);
-        if pipeline::run(&log.stages, &mut record, lenient) {
+        if pipeline::run(&log.stages, &mut record, lenient && !asks) {
             records.extend(arrays::spread(record, range));
         }
     }
-    let asks = asks_for_errors(&range.range);
     for mut record in records {
         let mut details = None;
         let bytes = matches!(range.op, RangeOp::BytesOverTime | RangeOp::BytesRate);

@@ -78,13 +78,13 @@ async fn metadata_with_the_name_of_a_field_keeps_only_its_own_pages() {
 }
 
 #[tokio::test]
-async fn a_stream_label_that_keep_has_removed_still_renames_a_field() {
+async fn a_stream_label_that_keep_has_removed_frees_its_name() {
     let world = folded(|_| r#"{"app":"inner","_entry":"x"}"#.to_owned()).await;
     for parser in ["json", "json app", "fields", "unpack", "regexp `(?P<app>inner)`"] {
         for grouping in ["by (app, app_extracted)", "without (_entry)"] {
             let query = format!("sum {grouping} (count_over_time({{app=`a`}} | keep none | {parser} [1h]))");
             let (series, _) = run_query(&world, &query, INSTANT).await;
-            assert_eq!((&series[0].0[..], &series[0].1[0].1[..]), (r#"{app_extracted="inner"}"#, "60"), "{query}");
+            assert_eq!((&series[0].0[..], &series[0].1[0].1[..]), (r#"{app="inner"}"#, "60"), "{query}");
         }
     }
 }

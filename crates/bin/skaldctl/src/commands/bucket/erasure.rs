@@ -82,6 +82,10 @@ fn read_search(session: &Session, tenant: &TenantId) -> anyhow::Result<Search> {
         0 => refuse("must be a valid log query that tests each line on its own"),
         column => refuse(&format!("is not a valid log query, at line {}, column {column}", error.line.max(1))),
     })?;
+    // A stored delete request names such a parser's fields differently, so its text would find nothing here.
+    if log.parses_after_removal() {
+        return Err(refuse("has a parser after a stage that removes a label; put the parser first"));
+    }
     let now = Timestamp(session.now);
     Pipeline::compile(&log, now).map_err(|_| refuse("has an invalid pattern, template or regular expression"))?;
     Ok(Search { tenant: tenant.clone(), log, now })

@@ -4,12 +4,11 @@
 
 use skald_logql::{
     LogExpr, MatchOp, Matcher,
-    syntax::ast::{LabelFilter, Stage},
+    syntax::ast::{LabelFilter, NameOrMatcher, Stage},
 };
 use skald_model::SERVICE_NAME_LABEL;
 use skald_patterns::contrast::{LONG_VALUE, ValueCounts};
 
-use super::removes;
 use crate::{error::QueryError, request::TENANT};
 
 /// Lines from more services are compared with all other lines of their selector.
@@ -33,7 +32,9 @@ pub(super) fn of(query: &LogExpr, selected: &ValueCounts) -> Vec<String> {
 fn replaces_service(stage: &Stage) -> bool {
     match stage {
         Stage::LabelFormat(formats) => formats.iter().any(|format| format.label == SERVICE_NAME_LABEL),
-        _ => removes(stage, SERVICE_NAME_LABEL),
+        Stage::Drop(items) => items.iter().any(|item| item.name() == SERVICE_NAME_LABEL),
+        Stage::Keep(items) => !items.contains(&NameOrMatcher::Name(SERVICE_NAME_LABEL.to_owned())),
+        _ => false,
     }
 }
 
