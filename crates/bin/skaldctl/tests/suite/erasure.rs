@@ -150,6 +150,7 @@ async fn wrong_input_is_refused_without_quoting_it() {
         "{} |= `ann@example.org` | last 1 per app",
         "count_over_time({a=`b`} |= `ann@example.org` [1h])",
         "{} | json | id in ({a=`ann@example.org`} | json)",
+        "{} | drop app | json | app_extracted=`ann@example.org`",
     ] {
         let run = bucket.verify("shop", query).await;
         assert!(run.code == Some(2) && run.stdout.is_empty(), "{query}: {run:?}");
