@@ -98,11 +98,14 @@ fn give_allowances(line: &mut [&mut Query], slots: u32) {
     for of_tenant in line.chunk_by_mut(same(1)) {
         let shares = (tenants * of_tenant.chunk_by(same(0)).count()) as u32;
         for of_user in of_tenant.chunk_by_mut(same(0)) {
-            let queries = of_user.len() as u32;
+            let (queries, mut used_ahead) = (of_user.len() as u32, Duration::ZERO);
             for (ahead, query) in (0..).zip(of_user) {
                 let of_all = query.timeout / ALLOWANCES_DIVISOR * slots;
                 let of_user = (of_all / shares).max(query.timeout / USER_ALLOWANCE_DIVISOR);
-                let may_start = query.has_started || ahead < STARTS_MIN || LARGE_FROM * ahead < of_user;
+                let has_room = LARGE_FROM * queries <= of_user || used_ahead < of_user;
+                let may_start = query.has_started || ahead < STARTS_MIN || has_room;
+                // A query overruns a small allowance, because its querier reports the CPU time only at intervals.
+                used_ahead += query.cpu_time.max(LARGE_FROM);
                 if may_start && query.cpu_time < (of_user / queries).max(LARGE_FROM) {
                     query.running_max = running_max;
                 }
