@@ -108,7 +108,7 @@ export function notify(...message) {
 
 /** Adds a warning of the server above the result, unless it is there already. @param {string} text */
 export function warn(text) {
-  const line = `Warning: ${text}.`;
+  const line = `Warning: ${text.replace(/\.$/, '')}.`;
   parts.queryWarnings.hidden = false;
   if ([...parts.queryWarnings.children].every((shown) => shown.textContent !== line))
     parts.queryWarnings.append(el('div', null, line));
