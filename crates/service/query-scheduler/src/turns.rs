@@ -57,7 +57,10 @@ pub(crate) fn assign(queries: &mut Queries, slots: u32, now: Instant) {
 /// For example, `a1 a2 a3 b1` becomes `a1 b1 a2 a3`. The other queries follow, because they can run on their allowances.
 fn sort_round_robin(line: &mut [&mut Query], now: Instant) {
     // An older query that turns out large later must not pause a half-finished one, whose work a rejection would waste.
-    line.sort_unstable_by_key(|query| (!query.is_large, !query.has_turn, query.number));
+    line.sort_unstable_by_key(|query| {
+        let last_round = if query.has_turn { query.positions[0].round } else { u32::MAX };
+        (!query.is_large, last_round, query.number)
+    });
     for level in 0..2 {
         let mut rounds = HashMap::<u64, u32>::new();
         for query in &mut *line {

@@ -289,12 +289,14 @@ async fn a_query_that_only_waits_for_the_bucket_is_not_rejected() {
 
 #[tokio::test]
 async fn an_overload_wastes_little_cpu_time() {
-    // Queries arrive one after the other, or all at once.
-    for case @ (shape, count, interval) in SHAPES.into_iter().flat_map(|it| [(it, 500, 2 * TICK), (it, 100, 0)]) {
+    // Queries arrive one after the other. Or they arrive at once, and all paused ones are rejected after only four seconds.
+    let loads = [(500, 2 * TICK, 0.9), (100, 0, 0.87)];
+    for case @ (shape, (count, interval, useful_min)) in SHAPES.into_iter().flat_map(|it| loads.map(|load| (it, load)))
+    {
         let query = |number: u64| Client { timeout: 8000, ..client("a", number * interval, 320, shape) };
         let model = Model::run(1, (0..count).map(query));
         let useful = (model.count(200) * 320) as f64 / model.cpu_time;
-        assert!(useful >= 0.9 && model.count(504) == 0, "{case:?}: {useful}, {} timeouts", model.count(504));
+        assert!(useful >= useful_min && model.count(504) == 0, "{case:?}: {useful}, {} timeouts", model.count(504));
         let discarded = model.rig.state.metrics.discarded.get_or_create(&user("a")).get();
         assert_eq!(discarded, model.count(429) as u64);
     }
