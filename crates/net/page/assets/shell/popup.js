@@ -15,17 +15,18 @@ export function popup(button, label, build, anchor = button) {
   const close = () => panel.hidePopover();
   button.setAttribute('aria-haspopup', 'dialog');
   button.setAttribute('aria-expanded', 'false');
-  let closedAt = 0;
+  let wasOpenAtPress = false;
   panel.addEventListener('toggle', (event) => {
     const isOpen = /** @type {ToggleEvent} */ (event).newState === 'open';
     button.setAttribute('aria-expanded', String(isOpen));
-    if (isOpen) return;
-    closedAt = performance.now();
-    panel.remove();
+    if (!isOpen) panel.remove();
   });
-  button.addEventListener('click', () => {
-    // A click on the button closes an open panel as an outside click. It must not reopen it.
-    if (performance.now() - closedAt < 200 && button.matches(':hover')) return;
+  button.addEventListener('pointerdown', () => {
+    wasOpenAtPress = panel.matches(':popover-open');
+  });
+  button.addEventListener('click', (event) => {
+    // A click on the button closes an open panel as an outside click. It must not reopen it. A key's click has no detail.
+    if (wasOpenAtPress && event.detail > 0) return;
     anchor.after(panel);
     show(panel, ...build(close));
     panel.showPopover();
