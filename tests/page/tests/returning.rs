@@ -75,7 +75,7 @@ async fn every_offered_range_works_and_times_are_read_as_people_write_them() -> 
 
     let script = "const at = (name) => document.querySelector('script[type=module]').src.replace('main', name);
         const { parseTime, writeTime, clock } = { ...await import(at('time/time')), ...await import(at('time/parse')) };
-        const [line] = (await import(at('lines/lines'))).linesOf([{ stream: {}, values: [['1767225600802000000', '']] }]);
+        const [line] = (await import(at('api/lines'))).linesOf([{ stream: {}, values: [['1767225600802000000', '']] }]);
         const moment = parseTime('2026-03-02 00:20', 0);
         const texts = ['23:50', '0:10', 'yesterday', 'Yesterday 0:10', 'today 9:00:30'];
         return [...texts.map((text) => writeTime(parseTime(text, moment))), clock(line.ms).slice(-4)];";

@@ -2,17 +2,23 @@
 //!
 //! The page is in `assets/`, with one ES module per job and types in JSDoc comments. Start reading at `assets/main.js`.
 //!
+//! The folders are layers. A module imports code and types only from its own folder and from those listed before it.
+//! A test reads the order from this table.
+//!
 //! | Folder | Job |
 //! |---|---|
-//! | `api` | requests to the server: queries, pages, counts and tails |
-//! | `time` | the range, its steps, and its picker |
-//! | `query` | the editor, the added filters, and the state in the URL |
-//! | `lines` | the list of lines, their context, and live mode |
+//! | `base` | elements, popups, settings, numbers, colours, levels and the tokens of LogQL |
+//! | `time` | the range and its steps |
+//! | `api` | requests to the server: queries, pages of lines, counts and tails |
+//! | `frame` | the fixed elements of the page, its notices and the tenant |
 //! | `charts` | charts of counts and of metric queries |
-//! | `views` | the start page, the sidebar, contrasts, patterns, usage and refusals |
+//! | `query` | the editor, fields and their filters, and the state in the URL |
+//! | `lines` | the list of lines, their context, and live mode |
 //! | `alerts` | alerts, rules and saved searches |
-//! | `shell` | the state of the page, its frame and toolbar, popups, settings and tenants |
-//! | `style` | the stylesheets |
+//! | `views` | the start page, a search with its sidebar, contrasts, patterns, usage and refusals |
+//! | `shell` | the state of the page, and the toolbar, keys and actions that change it |
+//!
+//! The stylesheets are in `style`.
 //!
 //! The Rust code knows nothing about queries: `files` embeds the assets and `serve` serves them.
 //!

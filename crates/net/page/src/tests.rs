@@ -43,6 +43,24 @@ fn every_file_of_the_folder_is_served() {
     assert_eq!(there, served);
 }
 
+#[test]
+fn a_module_imports_only_from_its_own_and_lower_layers() {
+    let rows = include_str!("lib.rs").lines().filter_map(|line| line.strip_prefix("//! | `")?.split_once('`'));
+    let layers: Vec<_> = rows.map(|(folder, _)| folder).collect();
+    let layer = |folder| layers.iter().position(|it| *it == folder).unwrap_or_else(|| panic!("{folder} is no layer"));
+    let mut imports = 0;
+    for (name, text) in ALL.iter().filter(|(name, _)| name.ends_with(".js")) {
+        let Some((own, _)) = name.split_once('/') else { continue };
+        // Static imports, dynamic imports and the types in JSDoc all quote a relative path.
+        for path in text.split(['\'', '"', '`']).filter_map(|quoted| quoted.strip_prefix("../")) {
+            let folder = path.split('/').next().unwrap();
+            assert!(layer(folder) < layer(own), "{name} imports {path} from a higher layer: see the table in lib.rs");
+            imports += 1;
+        }
+    }
+    assert!(imports > 100, "only {imports} imports were found");
+}
+
 #[tokio::test]
 async fn the_page_links_to_immutable_files() {
     let home = text(get("/", &[]).await).await;

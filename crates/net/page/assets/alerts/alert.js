@@ -1,9 +1,9 @@
 // The dialog that turns a search or a metric query into an alerting rule, and edits that rule.
 
 import { ask, change } from '../api/api.js';
-import { findsLines, quote } from '../query/logql.js';
-import { checkbox, el, show } from '../shell/dom.js';
-import { modal } from '../shell/popup.js';
+import { checkbox, el, show } from '../base/dom.js';
+import { findsLines, quote } from '../base/logql.js';
+import { modal } from '../base/popup.js';
 import { duration } from '../time/time.js';
 import { groupOf, LINES, measured, narrowed, needsOneSeries, valuesFor, valuesOf } from './condition.js';
 import { Preview } from './preview.js';

@@ -2,7 +2,7 @@
 
 import { ask } from '../api/api.js';
 import { counting } from '../api/counts.js';
-import { findsLines, groupedBy, quote, withVariables } from '../query/logql.js';
+import { findsLines, groupedBy, quote, withVariables } from '../base/logql.js';
 import { duration } from '../time/time.js';
 import { LINK } from './ruler.js';
 import {

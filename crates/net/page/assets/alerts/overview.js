@@ -1,8 +1,8 @@
 // The alerts on the start page: whatever keeps them from arriving, and those that fire.
 
 import { ask } from '../api/api.js';
-import { count } from '../charts/numbers.js';
-import { el, show } from '../shell/dom.js';
+import { el, show } from '../base/dom.js';
+import { count } from '../base/numbers.js';
 import { writeTime } from '../time/time.js';
 import { deliveryProblems, failure, LINK, receiverProblems } from './ruler.js';
 

@@ -1,8 +1,8 @@
 // Runs a rule over the last day and now, and shows when it would have fired.
 
 import { ask, nanos } from '../api/api.js';
-import { several, short } from '../charts/numbers.js';
-import { el, svg } from '../shell/dom.js';
+import { el, svg } from '../base/dom.js';
+import { several, short } from '../base/numbers.js';
 import { now } from '../time/now.js';
 import { duration, writeTime } from '../time/time.js';
 import { expressionOf, shortestWindow } from './condition.js';

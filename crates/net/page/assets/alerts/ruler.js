@@ -1,8 +1,8 @@
 // What the start page, the list of rules and the dialog of an alert know about the ruler.
 
 import { ask, change, hasCode } from '../api/api.js';
-import { several } from '../charts/numbers.js';
-import { el } from '../shell/dom.js';
+import { el } from '../base/dom.js';
+import { several } from '../base/numbers.js';
 import { writeTime } from '../time/time.js';
 
 /** @typedef {Record<string, string>} Pairs */

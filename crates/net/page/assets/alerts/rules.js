@@ -1,13 +1,13 @@
 // The tenant's rules with their alerts, the most urgent first.
 
 import { ApiError, ask } from '../api/api.js';
-import { count, several, short } from '../charts/numbers.js';
-import { quote } from '../query/logql.js';
-import { deleter, el, show, table } from '../shell/dom.js';
-import { reveal } from '../shell/frame.js';
-import { isAboutTenant, mayChangeRules } from '../shell/tenants.js';
+import { deleter, el, show, table } from '../base/dom.js';
+import { quote } from '../base/logql.js';
+import { count, several, short } from '../base/numbers.js';
+import { reveal } from '../frame/frame.js';
+import { skaldctl } from '../frame/notices.js';
+import { isAboutTenant, mayChangeRules } from '../frame/tenants.js';
 import { duration } from '../time/time.js';
-import { skaldctl } from '../views/notices.js';
 import { editAlert } from './alert.js';
 import { valuesOf } from './condition.js';
 import {
@@ -76,7 +76,7 @@ export async function rules(root, again, signal) {
  * Returns what a group's card adds to its title: *Edit* if the dialog has saved it, and *Delete*.
  *
  * @param {Group[]} groups @param {() => void} again
- * @returns {Promise<(group: Group) => import('../shell/dom.js').Child[]>}
+ * @returns {Promise<(group: Group) => import('../base/dom.js').Child[]>}
  */
 async function tools(groups, again) {
   if (!groups.some(({ file }) => file === SEARCHES) || !(await mayChangeRules())) return () => [];
@@ -102,7 +102,7 @@ function stateOf({ state = 'recording', health }) {
   return health === 'err' ? 'failing' : 'unknown';
 }
 
-/** @param {Group} group @param {Rule} rule @param {string} state @param {import('../shell/dom.js').Child[]} tools */
+/** @param {Group} group @param {Rule} rule @param {string} state @param {import('../base/dom.js').Child[]} tools */
 function card(group, rule, state, tools) {
   const alerts = (rule.alerts ?? []).toSorted((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
   const evaluated = Date.parse(rule.lastEvaluation);

@@ -2,10 +2,10 @@
 
 import { ApiError, ask, change } from '../api/api.js';
 import { countTrend, writeTotal } from '../api/counts.js';
+import { checkbox, deleter, el, ignoreRepeats, show, table } from '../base/dom.js';
 import { BARS, sparkline } from '../charts/trend.js';
+import { mayChangeRules } from '../frame/tenants.js';
 import { toWords } from '../query/words.js';
-import { checkbox, deleter, el, ignoreRepeats, show, table } from '../shell/dom.js';
-import { mayChangeRules } from '../shell/tenants.js';
 import { describe, resolve } from '../time/time.js';
 import { failure, REFUSALS } from './ruler.js';
 
@@ -28,7 +28,7 @@ const load = async (signal) => (await ask('loki/api/v1/searches', {}, signal)).d
  * @param {string} target.done
  * @param {string} [target.name] the name to begin with
  * @param {boolean} [target.isOwn] whether that name is replaced without a question
- * @param {...import('../shell/dom.js').Child} fields
+ * @param {...import('../base/dom.js').Child} fields
  */
 export function namingForm({ names, save, done, name: initial, isOwn }, ...fields) {
   const button = el('button', { class: 'main' }, 'Save');

@@ -1,6 +1,6 @@
 // The outer shape of a metric query: its operations, its windows, and whether it counts lines.
 
-import { tokens } from '../query/logql.js';
+import { tokens } from '../base/logql.js';
 
 /** Binary operators, the loosest first. */
 const LEVELS = [['or'], ['and', 'unless'], ['>', '<', '>=', '<=', '==', '!='], ['+', '-'], ['*', '/', '%'], ['^']];

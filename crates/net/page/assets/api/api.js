@@ -1,7 +1,6 @@
 // Client for Skald's Loki-compatible query API, with one function per request and one error type.
 
-import { warn } from '../shell/frame.js';
-import { settings } from '../shell/settings.js';
+import { settings } from '../base/settings.js';
 import { compare } from '../time/now.js';
 
 /** Maximum length of a query string. Longer parameters are sent as a form, because some proxies reject long URLs. */
@@ -18,6 +17,19 @@ const FALLBACK_CODES = Object.entries({
   tenant_required: /^401 .*org id/,
   tenant_denied: /^403 .*no access to the tenant(?!.*auth_enabled)/,
 });
+
+/** @type {(text: string) => void} */
+let warningListener = () => {};
+
+/** Passes the warnings of all requests to `listener`, so that no view can forget them. @param {(text: string) => void} listener */
+export function onWarning(listener) {
+  warningListener = listener;
+}
+
+/** @param {string} text */
+export function reportWarning(text) {
+  warningListener(text);
+}
 
 /** A failed request. `status` is 0 if there was no response. */
 export class ApiError extends Error {
@@ -129,7 +141,7 @@ async function request(address, options) {
     const message = isPage || !text.trim() ? `${answer.status} ${answer.statusText}` : reasonIn(text);
     throw new ApiError(answer.status, message, answer.headers.get('x-skald-error-code'));
   }
-  if (!signal?.aborted) answer.headers.get('x-skald-warning')?.split('; ').forEach(warn);
+  if (!signal?.aborted) answer.headers.get('x-skald-warning')?.split('; ').forEach(reportWarning);
   return answer;
 }
 

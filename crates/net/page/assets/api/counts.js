@@ -1,9 +1,9 @@
 // Line counts for the chart, by level or by the values of a field, and for the lists of values.
 
-import { coloursOf } from '../charts/colours.js';
-import { count } from '../charts/numbers.js';
-import { LEVELS, levelOf } from '../lines/levels.js';
-import { needsWholeRange, quote, selectsOnlyLevels, tokens, withStage } from '../query/logql.js';
+import { coloursOf } from '../base/colours.js';
+import { LEVELS, levelOf } from '../base/levels.js';
+import { needsWholeRange, quote, selectsOnlyLevels, tokens, withStage } from '../base/logql.js';
+import { count } from '../base/numbers.js';
 import { duration, roundTimes, stepFor } from '../time/time.js';
 import { ask, hasCode, nanos } from './api.js';
 import { Slices } from './slices.js';
@@ -34,7 +34,12 @@ import { Slices } from './slices.js';
  * @typedef {Grid & { total: number, parts: Part[], gap?: Span, about: string }} Counts
  */
 /** @typedef {{ query: string, by: string, keyOf: (labels: Record<string, string>) => string }} Grouping `keyOf` assigns a series to a part */
-/** @typedef {{ span: Span, width: number, progress: import('../lines/progress.js').Progress }} Scope `width` is that of the chart */
+/**
+ * @typedef {object} Progress
+ * @property {AbortSignal} signal
+ * @property {(verb: string, slices: Slices, isWanted: () => boolean, step: (signal: AbortSignal) => Promise<void>) => Promise<unknown>} repeat
+ */
+/** @typedef {{ span: Span, width: number, progress: Progress }} Scope `width` is that of the chart */
 
 /** Number of a field's values that the chart tells apart. */
 const SPLIT_MAX = 8;

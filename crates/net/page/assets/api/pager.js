@@ -1,9 +1,8 @@
 // Fetches the lines of a search page by page, and slice by slice.
 
-import { linesOf } from '../lines/lines.js';
-import { needsWholeRange, picker } from '../query/logql.js';
-import { warn } from '../shell/frame.js';
-import { within } from './api.js';
+import { needsWholeRange, picker } from '../base/logql.js';
+import { reportWarning, within } from './api.js';
+import { linesOf } from './lines.js';
 import { query } from './query.js';
 import { Slices } from './slices.js';
 
@@ -39,7 +38,7 @@ export class Pager {
     return this.slices.next(signal, (slice, attempt) => this.fetch(slice, limit, attempt));
   }
 
-  /** @param {Span} slice @param {number} limit @param {AbortSignal} signal @returns {Promise<import('../lines/lines.js').Line[]>} */
+  /** @param {Span} slice @param {number} limit @param {AbortSignal} signal @returns {Promise<import('./lines.js').Line[]>} */
   async fetch(slice, limit, signal) {
     const { text, direction, ends } = this;
     const { span } = this.slices;
@@ -56,7 +55,7 @@ export class Pager {
     // A cursor within a timestamp divides its lines by hashes, which would scramble a stack trace.
     if (cursor.includes('_')) {
       if (limit < LINES_MAX) return this.fetch(slice, LINES_MAX, signal);
-      warn('more lines have the same timestamp than fit into a page, so their order may differ');
+      reportWarning('more lines have the same timestamp than fit into a page, so their order may differ');
     }
     Object.assign(this, { slice, cursor });
     if (explanation) this.explanations.push(explanation);

@@ -1,6 +1,6 @@
 // The progress of a live tail: where to resume it, and which lines the server may then send again.
 
-import { keyOf } from '../lines/lines.js';
+import { keyOf } from './lines.js';
 
 /** Lines that are remembered even before the cursor, since a slow replica or a retried push can repeat them. */
 const RECENT_MIN = 10_000;
@@ -8,7 +8,7 @@ const RECENT_MIN = 10_000;
 /** Maximum number of remembered lines. The server moves the cursor, or ends the tail, before it has sent as many. */
 const RECENT_MAX = 2_000_000;
 
-/** @typedef {import('../lines/lines.js').Line} Line */
+/** @typedef {import('./lines.js').Line} Line */
 
 export class Position {
   /** @param {string} cursor @param {Line[]} shown */

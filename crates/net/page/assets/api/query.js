@@ -1,10 +1,9 @@
 // Sends a query: expands Grafana's time variables, measures the duration and maps error positions to the original text.
 
-import { seconds } from '../charts/numbers.js';
-import { withVariables } from '../query/logql.js';
-import { warn } from '../shell/frame.js';
+import { withVariables } from '../base/logql.js';
+import { seconds } from '../base/numbers.js';
 import { duration, stepFor } from '../time/time.js';
-import { ApiError, ask, hasCode } from './api.js';
+import { ApiError, ask, hasCode, reportWarning } from './api.js';
 
 /** Maximum number of points in a curve. */
 export const POINTS_MAX = 160;
@@ -36,9 +35,9 @@ export async function query(written, span, parameters, signal) {
   try {
     const path = parameters.time ? 'loki/api/v1/query' : 'loki/api/v1/query_range';
     const answer = await ask(path, { query: text, fields: 'all', ...parameters }, signal);
-    answer.warnings?.forEach(warn);
+    answer.warnings?.forEach(reportWarning);
     const took = seconds((performance.now() - begun) / 1000);
-    /** @type {import('../lines/lines.js').Stream[]} */
+    /** @type {import('./lines.js').Stream[]} */
     const result = answer.data.result;
     const { cursor = '', stats } = answer.data;
     return { result, cursor, took, explanation: stats?.explanation ?? '' };

@@ -1,11 +1,12 @@
 // Runs a metric query on the steps of a time range, and gives each series its points.
 
-import { countsMax, isTotal } from '../query/logql.js';
+import { countsMax, isTotal } from '../base/logql.js';
 import { elapsed, stepFor, wholeSteps } from '../time/time.js';
 import { justBefore, nanos } from './api.js';
 import { POINTS_MAX, query } from './query.js';
 
 /** @typedef {import('../time/time.js').Span} Span */
+/** @typedef {{ metric: Record<string, string>, values: [number, string][] }} Matrix */
 /**
  * @typedef {object} Measured
  * @property {string} query
@@ -39,7 +40,7 @@ export async function measure(text, range, signal) {
   for (const { values } of answer.result) for (const [time] of values) present.set(time, (present.get(time) ?? 0) + 1);
   // The server leaves out a step without lines. A series may also be missing because `topk` had no room for it.
   const zeros = times.filter((time) => (present.get(time / 1000) ?? 0) < most);
-  const series = answer.result.map((/** @type {import('../charts/metric.js').Matrix} */ { metric, values }) => {
+  const series = answer.result.map((/** @type {Matrix} */ { metric, values }) => {
     const points = new Map(zeros.map((time) => [time, 0]));
     // 0/0 or 1/0 has no place on an axis.
     for (const [time, value] of values) if (Number.isFinite(+value)) points.set(Math.round(time * 1000), +value);

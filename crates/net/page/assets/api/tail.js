@@ -1,10 +1,10 @@
 // Follows new lines with a live tail, and resumes it at its cursor when the connection ends. Polls where no tail can be
 // opened, as at a frontend without `tail_proxy_url`.
 
-import { linesOf } from '../lines/lines.js';
-import { settings } from '../shell/settings.js';
+import { settings } from '../base/settings.js';
 import { now } from '../time/now.js';
 import { ApiError, labelNames, nanos } from './api.js';
+import { linesOf } from './lines.js';
 import { LINES_MAX } from './pager.js';
 import { Position } from './position.js';
 import { query } from './query.js';
@@ -22,7 +22,7 @@ const AGAIN_MS = 2000;
 /** The start of the reason with which the server ends the tail of a removed user or an expired token. */
 const REVOKED = 'access has ended';
 
-/** @typedef {import('../lines/lines.js').Line} Line */
+/** @typedef {import('./lines.js').Line} Line */
 
 /**
  * @typedef {object} View
@@ -120,7 +120,7 @@ function isRefusal(error) {
   return error instanceof ApiError && (error.status === 401 || error.status === 403);
 }
 
-/** Reverses lines that come oldest first. A sort would leave those with equal timestamps as they are. @param {import('../lines/lines.js').Stream[]} streams */
+/** Reverses lines that come oldest first. A sort would leave those with equal timestamps as they are. @param {import('./lines.js').Stream[]} streams */
 function newestFirst(streams) {
   return linesOf(streams.toReversed(), 'forward').reverse();
 }

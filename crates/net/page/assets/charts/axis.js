@@ -1,6 +1,6 @@
 // The axes of charts.
 
-import { svg } from '../shell/dom.js';
+import { svg } from '../base/dom.js';
 import { ticks } from '../time/time.js';
 
 /** Room for one label of the time axis. */

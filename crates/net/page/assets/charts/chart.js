@@ -1,10 +1,10 @@
 // Stacked chart of line counts, by level or by the values of a field.
 // A click narrows the time range to one bar, a drag to several.
 
-import { announce, el, show, svg } from '../shell/dom.js';
+import { announce, el, show, svg } from '../base/dom.js';
+import { count, several, short } from '../base/numbers.js';
 import { clipped, describePart, duration, elapsed, shareWithin, zoneName } from '../time/time.js';
 import { roundValues, timeAxis } from './axis.js';
-import { count, several, short } from './numbers.js';
 
 /** @typedef {import('../time/time.js').Span} Span */
 /** @typedef {import('../api/counts.js').Bar} Bar */

@@ -1,12 +1,11 @@
 // Shows the result of a metric query as lines, bars or a table. All three have the same points.
 
-import { el, overBar, show, table } from '../shell/dom.js';
+import { coloursOf } from '../base/colours.js';
+import { el, overBar, show, table } from '../base/dom.js';
+import { count, exact } from '../base/numbers.js';
 import { duration, writeSpan } from '../time/time.js';
-import { coloursOf } from './colours.js';
-import { count, exact } from './numbers.js';
 import { extent, plot } from './plot.js';
 
-/** @typedef {{ metric: Record<string, string>, values: [number, string][] }} Matrix */
 /** @typedef {import('../api/series.js').Measured} Measured */
 /** @typedef {import('./plot.js').Series & { last: number, least: number, most: number, mean: number }} Series */
 /** @typedef {'lines' | 'bars' | 'table'} View */

@@ -1,10 +1,10 @@
 // Plots series as curves or bars. A tooltip shows the values under the pointer or the finger, and a drag narrows the time
 // range to whole steps.
 
-import { el, show, svg } from '../shell/dom.js';
+import { el, show, svg } from '../base/dom.js';
+import { exact, short } from '../base/numbers.js';
 import { describePart, shareWithin, writeSpan } from '../time/time.js';
 import { roundValues, timeAxis } from './axis.js';
-import { exact, short } from './numbers.js';
 
 /** @typedef {{ name: string, colour: string, points: Map<number, number> }} Series a point ends its step */
 /** @typedef {import('../time/time.js').Span} Span */

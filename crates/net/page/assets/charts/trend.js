@@ -1,8 +1,8 @@
 // Small charts of line counts over time, and their change since the range before.
 
-import { el, svg } from '../shell/dom.js';
+import { el, svg } from '../base/dom.js';
+import { count, several } from '../base/numbers.js';
 import { shareWithin } from '../time/time.js';
-import { count, several } from './numbers.js';
 
 /** Number of bars in a sparkline, and its size. */
 export const BARS = 30;

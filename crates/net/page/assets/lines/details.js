@@ -1,12 +1,12 @@
 // Details of an expanded line: its fields, each with actions.
 
-import { copy, el } from '../shell/dom.js';
+import { copy, el } from '../base/dom.js';
+import { fieldsOf } from '../query/fields.js';
 import { precise } from '../time/time.js';
-import { fieldsOf } from './fields.js';
 import { plain } from './paint.js';
 import { columnOf } from './table.js';
 
-/** @typedef {import('./lines.js').Line} Line */
+/** @typedef {import('../api/lines.js').Line} Line */
 /** @typedef {import('../query/refine.js').Actions} Actions */
 
 const GROUPS = { line: 'Parsed fields', metadata: 'Structured metadata', stream: 'Indexed labels' };
@@ -46,7 +46,7 @@ export function asObject(line) {
   return { timestamp, line: line.text, labels: line.stream, metadata };
 }
 
-/** @param {import('./fields.js').Field} field @param {Actions} actions */
+/** @param {import('../query/fields.js').Field} field @param {Actions} actions */
 function row(field, actions) {
   const { name, value, canFilter } = field;
   /** @param {string} title @param {string} about @param {() => void} onclick */

@@ -1,14 +1,14 @@
 // Downloads a result as a file. Lines are oldest first, as in a log file.
 
 import { ApiError, send, within } from '../api/api.js';
-import { bytes, several } from '../charts/numbers.js';
-import { el } from '../shell/dom.js';
-import { notify } from '../shell/frame.js';
+import { newestFirst } from '../api/lines.js';
+import { el } from '../base/dom.js';
+import { bytes, several } from '../base/numbers.js';
+import { notify } from '../frame/frame.js';
 import { asObject } from './details.js';
-import { newestFirst } from './lines.js';
 import { plain } from './paint.js';
 
-/** @typedef {import('./lines.js').Line} Line */
+/** @typedef {import('../api/lines.js').Line} Line */
 
 /**
  * Returns the content of the panel for a log query.

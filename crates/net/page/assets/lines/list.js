@@ -1,17 +1,17 @@
 // Virtualized list of lines: only the visible rows are in the document. Rows have a default height or a measured one,
 // and are positioned by the sum of the heights above them. The list scrolls with the window.
 
-import { hasStage } from '../query/logql.js';
+import { isMatch, telling } from '../api/lines.js';
+import { announce, el, show } from '../base/dom.js';
+import { hasStage } from '../base/logql.js';
+import { settings } from '../base/settings.js';
 import { searched } from '../query/marks.js';
-import { announce, el, show } from '../shell/dom.js';
-import { settings } from '../shell/settings.js';
 import { clock } from '../time/time.js';
-import { isMatch, telling } from './lines.js';
 import { messageOf } from './message.js';
 import { painted, plain } from './paint.js';
 import { cells, heads, measured, oneLine } from './table.js';
 
-/** @typedef {import('./lines.js').Line} Line */
+/** @typedef {import('../api/lines.js').Line} Line */
 
 /** Number of rows rendered beyond each edge of the window. */
 const SPARE = 12;

@@ -1,13 +1,13 @@
 // The live tail view. New lines are added at the top, or buffered while it is paused.
 
 import { nanos, within } from '../api/api.js';
+import { linesOf } from '../api/lines.js';
 import { query, sent } from '../api/query.js';
 import { follow } from '../api/tail.js';
-import { count, several } from '../charts/numbers.js';
-import { el, show } from '../shell/dom.js';
-import { notify, parts, reveal } from '../shell/frame.js';
+import { el, show } from '../base/dom.js';
+import { count, several } from '../base/numbers.js';
+import { notify, parts, reveal } from '../frame/frame.js';
 import { now } from '../time/now.js';
-import { linesOf } from './lines.js';
 
 /** Number of lines loaded initially. */
 const FIRST = 100;
@@ -18,7 +18,7 @@ const KEPT_MAX = 5000;
 /** Lines that arrive between the first query and the tail are found if they are at most this late. */
 const LATE_MS = 3_600_000;
 
-/** @typedef {import('./lines.js').Line} Line */
+/** @typedef {import('../api/lines.js').Line} Line */
 
 export class Live {
   /** @param {import('./list.js').List} list @param {import('../time/time.js').Span} span that of the first lines */

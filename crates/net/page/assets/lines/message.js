@@ -1,10 +1,10 @@
 // Puts the message of a line first, without its wrapper, and without the time and level that the list shows anyway.
 
-import { fieldsOf } from './fields.js';
-import { levelOf } from './levels.js';
+import { levelOf } from '../base/levels.js';
+import { fieldsOf } from '../query/fields.js';
 import { plain } from './paint.js';
 
-/** @typedef {import('./lines.js').Line} Line */
+/** @typedef {import('../api/lines.js').Line} Line */
 
 /** The fields that hold a message, in order of preference. */
 export const MESSAGES = [

@@ -1,6 +1,6 @@
 // Renders the text of a line with ANSI colours and highlighted search terms.
 
-import { el } from '../shell/dom.js';
+import { el } from '../base/dom.js';
 
 /** Maximum number of characters shown of a collapsed line. An expanded line shows all. */
 const SHOWN_MAX = 4000;

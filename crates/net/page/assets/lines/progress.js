@@ -1,7 +1,7 @@
 // Shows how far the parts of a long search have come, and lets the user stop and continue them.
 
-import { el, show } from '../shell/dom.js';
-import { parts } from '../shell/frame.js';
+import { el, show } from '../base/dom.js';
+import { parts } from '../frame/frame.js';
 import { writeTime } from '../time/time.js';
 
 /** @typedef {import('../api/slices.js').Slices} Slices */

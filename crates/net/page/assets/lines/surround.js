@@ -1,15 +1,15 @@
 // The context of a line: the unfiltered lines before and after it, of its stream and pod, or of all that share some of its labels.
 
 import { labelNames } from '../api/api.js';
+import { keyOf, selectorOf } from '../api/lines.js';
 import { LINES_MAX, Pager } from '../api/pager.js';
-import { isKeyword, quote } from '../query/logql.js';
+import { el, show } from '../base/dom.js';
+import { isKeyword, quote } from '../base/logql.js';
+import { modal } from '../base/popup.js';
+import { fieldValue } from '../query/fields.js';
 import { selectable, valueFilter, withFilters } from '../query/refine.js';
-import { el, show } from '../shell/dom.js';
-import { modal } from '../shell/popup.js';
 import { now } from '../time/now.js';
 import { clock, writeTime } from '../time/time.js';
-import { fieldValue } from './fields.js';
-import { keyOf, selectorOf } from './lines.js';
 import { painted } from './paint.js';
 
 /** Number of lines that a click adds, and that a request fetches. */
@@ -23,8 +23,8 @@ const FURTHER = 8;
 /** The names under which agents store the pod. As metadata, it lets the pods of a workload share a stream. */
 const POD_NAMES = ['pod', 'k8s_pod_name'];
 
-/** @typedef {import('./lines.js').Line} Line */
-/** @typedef {import('./lines.js').Labels} Labels */
+/** @typedef {import('../api/lines.js').Line} Line */
+/** @typedef {import('../api/lines.js').Labels} Labels */
 
 /** @param {Line} listed the line as the query has left it */
 export async function surround(listed) {

@@ -1,12 +1,12 @@
 // The list as a table: the cells of a line, the head above them, and the choice of columns.
 
-import { el } from '../shell/dom.js';
-import { chooser } from '../shell/popup.js';
-import { fieldsOf, fieldValue, namesIn } from './fields.js';
+import { el } from '../base/dom.js';
+import { chooser } from '../base/popup.js';
+import { fieldsOf, fieldValue, namesIn } from '../query/fields.js';
 import { isShown, MESSAGES } from './message.js';
 import { painted, plain } from './paint.js';
 
-/** @typedef {import('./lines.js').Line} Line */
+/** @typedef {import('../api/lines.js').Line} Line */
 /** @typedef {{ name: string, width: number }} Column `width` is in characters */
 
 /** The name of the column with the whole line, as in an export. */

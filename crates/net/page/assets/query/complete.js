@@ -1,9 +1,9 @@
 // Query completion, based on the tokens before the caret. Label names and values come from the stored lines.
 
 import { ask, labelNames, labelValues, within } from '../api/api.js';
-import { fieldName, isBeyondAscii } from '../lines/fields.js';
-import { settings } from '../shell/settings.js';
-import { ALL_STREAMS, escaped, quote, tokens } from './logql.js';
+import { ALL_STREAMS, escaped, quote, tokens } from '../base/logql.js';
+import { settings } from '../base/settings.js';
+import { fieldName, isBeyondAscii } from './fields.js';
 import { isPlain, spelled, split } from './words.js';
 
 /**
@@ -15,7 +15,7 @@ import { isPlain, spelled, split } from './words.js';
  */
 
 /** @typedef {{ from: number, after?: number, choices: Choice[] | Promise<Choice[]> }} Completion `after` counts the rest of the word */
-/** @typedef {import('./logql.js').Token} Token */
+/** @typedef {import('../base/logql.js').Token} Token */
 
 /** `¦` marks the caret's position after insertion. */
 const FILTERS = [

@@ -1,9 +1,9 @@
 // The LogQL editor: a text area over a highlighted copy of its text, with a completion menu below the caret and errors
 // below their position.
 
-import { announce, byId, el, show } from '../shell/dom.js';
+import { announce, byId, el, show } from '../base/dom.js';
+import { tokens } from '../base/logql.js';
 import { complete, matching } from './complete.js';
-import { tokens } from './logql.js';
 import { isPlain } from './words.js';
 
 /** Debounce delay before requesting completions. */

@@ -1,6 +1,6 @@
 // Guesses what a query with a common mistake has meant. Most of the server's errors only name a token.
 
-import { ALL_STREAMS, findsLines, quote, tokens, unquote } from './logql.js';
+import { ALL_STREAMS, findsLines, quote, tokens, unquote } from '../base/logql.js';
 
 /** @typedef {{ text: string, query: string }} Hint */
 

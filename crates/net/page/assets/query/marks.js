@@ -1,6 +1,6 @@
 // The texts of a query that are highlighted in its lines.
 
-import { escaped, tokens, unquote } from './logql.js';
+import { escaped, tokens, unquote } from '../base/logql.js';
 
 /** A term: its negation, its field, and its quoted or bare text. */
 const TERM =

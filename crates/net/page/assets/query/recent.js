@@ -1,8 +1,8 @@
 // The history of searches, which the browser keeps for each user and tenant, and examples of plain search.
 
-import { el, show } from '../shell/dom.js';
-import { settings } from '../shell/settings.js';
-import { currentTenant, whoami } from '../shell/tenants.js';
+import { el, show } from '../base/dom.js';
+import { settings } from '../base/settings.js';
+import { currentTenant, whoami } from '../frame/tenants.js';
 import { filtersIn, titleOf } from './refine.js';
 
 /** @typedef {Pick<import('./state.js').State, 'query' | 'stages' | 'columns' | 'split'>} Entry */

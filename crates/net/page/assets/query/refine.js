@@ -1,11 +1,11 @@
 // The filters that clicks add to a search. Each is one line of LogQL: stages, or a matcher in braces. They are applied to
 // the LogQL of the typed text, so none can change how that text is read.
 
-import { elementsIn, fieldsOf, labelOf } from '../lines/fields.js';
-import { quote, tokens, unquote, withMatchers, withStage, withStageOnce } from './logql.js';
+import { quote, tokens, unquote, withMatchers, withStage, withStageOnce } from '../base/logql.js';
+import { elementsIn, fieldsOf, labelOf } from './fields.js';
 import { term } from './words.js';
 
-/** @typedef {{ name: string, origin?: import('../lines/fields.js').Field['origin'], isArray?: boolean }} Field */
+/** @typedef {{ name: string, origin?: import('./fields.js').Field['origin'], isArray?: boolean }} Field */
 
 /**
  * How LogQL counts and selects the values of a field. A count and its filter come from the same one.
@@ -57,7 +57,7 @@ export function withFilters(query, stages) {
   }, query);
 }
 
-/** @param {Field} field @param {import('../lines/lines.js').Line[]} lines @returns {Selectable} */
+/** @param {Field} field @param {import('../api/lines.js').Line[]} lines @returns {Selectable} */
 export function selectable({ name, origin, isArray }, lines) {
   const label = labelOf(name);
   const isIndexed = origin === 'stream' && label === name;

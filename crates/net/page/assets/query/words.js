@@ -1,7 +1,7 @@
 // Plain search. The server turns it into LogQL; the page only recognizes it.
 
 import { ask, within } from '../api/api.js';
-import { ALL_STREAMS, findsLines, parts, tokens, unquote } from './logql.js';
+import { ALL_STREAMS, findsLines, parts, tokens, unquote } from '../base/logql.js';
 
 /** The start of a selector, or of an unfinished metric query. Their mistakes are for the server to explain. */
 const SELECTOR = /^[\s(]*\{(?!\s*(?:["\d]|'\w*'?\s*:|\w*\s*:(?!\s*")))|\(\s*\{\s*\w+\s*[=!]|vector\(/;

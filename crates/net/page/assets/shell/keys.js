@@ -1,6 +1,6 @@
 // Keyboard shortcuts, which leave the keys of text boxes and input methods alone.
 
-import { buttons } from './frame.js';
+import { buttons } from '../frame/frame.js';
 
 /** @param {import('./page.js').Page} page */
 export function connectKeys(page) {

@@ -4,36 +4,36 @@
 // user runs it or opens another search.
 
 import { ApiError } from '../api/api.js';
+import { idOf } from '../api/lines.js';
 import { sent } from '../api/query.js';
 import { measure } from '../api/series.js';
+import { announce, el, show } from '../base/dom.js';
+import { findsLines, groupedBy, needsWholeRange } from '../base/logql.js';
+import { count } from '../base/numbers.js';
+import { closePopups } from '../base/popup.js';
+import { settings } from '../base/settings.js';
 import { Chart } from '../charts/chart.js';
-import { count } from '../charts/numbers.js';
+import { clearWarnings, notify, parts, refresh, reveal, warn } from '../frame/frame.js';
+import { warnOfRetention } from '../frame/notices.js';
+import { askForTenant, isAboutTenant, takeLinkedTenant, withTenant } from '../frame/tenants.js';
 import { details } from '../lines/details.js';
-import { idOf } from '../lines/lines.js';
 import { List } from '../lines/list.js';
-import { reasons } from '../lines/reasons.js';
-import { Search } from '../lines/search.js';
 import { suggested } from '../lines/table.js';
-import { actionsOf } from '../query/actions.js';
 import { Editor } from '../query/editor.js';
-import { Filters } from '../query/filters.js';
-import { findsLines, groupedBy, needsWholeRange } from '../query/logql.js';
 import { record } from '../query/recent.js';
 import { withFilters } from '../query/refine.js';
 import { columnsOf, read, write } from '../query/state.js';
 import { isPlain, isSearch, toLogQL } from '../query/words.js';
 import { now } from '../time/now.js';
-import { learnLimit } from '../time/range.js';
 import { faultOf, fixed, resolve } from '../time/time.js';
 import { Contrast } from '../views/contrast.js';
-import { warnOfRetention } from '../views/notices.js';
+import { reasons } from '../views/reasons.js';
 import { refusals } from '../views/refusals.js';
+import { Search } from '../views/search.js';
 import { start } from '../views/start.js';
-import { announce, el, show } from './dom.js';
-import { clearWarnings, notify, parts, refresh, reveal, warn } from './frame.js';
-import { closePopups } from './popup.js';
-import { settings } from './settings.js';
-import { askForTenant, isAboutTenant, takeLinkedTenant, withTenant } from './tenants.js';
+import { actionsOf } from './actions.js';
+import { Filters } from './filters.js';
+import { learnLimit } from './range.js';
 import { drawTools } from './toolbar.js';
 
 /** @typedef {import('../query/state.js').State} State */
@@ -204,7 +204,7 @@ export class Page {
     return withTenant(location.origin + write({ ...this.state, live: false, refresh: '', order, ...times, ...change }));
   }
 
-  /** @param {import('../lines/lines.js').Line} line */
+  /** @param {import('../api/lines.js').Line} line */
   linkTo(line) {
     // A range that ends just after the line has it among the first, unless the query then finds other lines.
     const end = needsWholeRange(this.logql) ? {} : { to: fixed({ from: line.ms, to: line.ms + 1 }).to };

@@ -1,19 +1,19 @@
 // The buttons around the editor and above the result: what they do, and what they show of the state.
 
 import { saveForm } from '../alerts/saved.js';
+import { copy, el, ignoreRepeats, show } from '../base/dom.js';
+import { chooser, menu, popup } from '../base/popup.js';
+import { choose, settings } from '../base/settings.js';
+import { buttons, parts, refresh, toggleFields } from '../frame/frame.js';
 import { lineDownloads, metricDownloads } from '../lines/download.js';
-import { namesIn } from '../lines/fields.js';
 import { columnChooser } from '../lines/table.js';
+import { namesIn } from '../query/fields.js';
 import { recent } from '../query/recent.js';
 import { columnsOf, REFRESH_SECONDS } from '../query/state.js';
 import { isSearch } from '../query/words.js';
-import { rangePanel } from '../time/range.js';
 import { describe, duration } from '../time/time.js';
-import { copy, el, ignoreRepeats, show } from './dom.js';
-import { buttons, parts, refresh, toggleFields } from './frame.js';
-import { more } from './more.js';
-import { chooser, menu, popup } from './popup.js';
-import { choose, settings } from './settings.js';
+import { more } from '../views/more.js';
+import { rangePanel } from './range.js';
 
 /** @typedef {import('./page.js').Page} Page */
 

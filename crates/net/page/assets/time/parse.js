@@ -1,6 +1,6 @@
 // Reads times as people and links write them: `now-1h`, `yesterday 23:50`, `2026-03-01 12:00`, or milliseconds.
 
-import { settings } from '../shell/settings.js';
+import { settings } from '../base/settings.js';
 
 export const UNITS = { s: 1e3, m: 60e3, h: 3600e3, d: 86400e3, w: 604800e3 };
 

@@ -3,7 +3,7 @@
 // A span includes its start and excludes its end, like a search. Views derive no times of their own: what has passed of a
 // span, the span before it, its steps and its form in a link all come from here.
 
-import { settings } from '../shell/settings.js';
+import { settings } from '../base/settings.js';
 import { now } from './now.js';
 import { floorShown, parseTime, UNITS, unzoned, zoned } from './parse.js';
 

@@ -1,8 +1,8 @@
 // The contrast of a search: the values that set its lines apart from a baseline, likely causes first.
 
 import { ask, nanos, within } from '../api/api.js';
-import { count, percent, several } from '../charts/numbers.js';
-import { announce, el, overBar, show, table } from '../shell/dom.js';
+import { announce, el, overBar, show, table } from '../base/dom.js';
+import { count, percent, several } from '../base/numbers.js';
 import { before, writeSpan } from '../time/time.js';
 
 /** @typedef {import('../time/time.js').Span} Span */

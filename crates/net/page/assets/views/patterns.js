@@ -3,13 +3,13 @@
 import { ask, within } from '../api/api.js';
 import { countLines } from '../api/counts.js';
 import { sent } from '../api/query.js';
-import { count, several } from '../charts/numbers.js';
+import { el, show, table } from '../base/dom.js';
+import { levelOf } from '../base/levels.js';
+import { escaped, quote, withStage } from '../base/logql.js';
+import { count, several } from '../base/numbers.js';
 import { BARS, change, sparkline } from '../charts/trend.js';
-import { mostFrequent } from '../lines/fields.js';
-import { levelOf } from '../lines/levels.js';
 import { plain } from '../lines/paint.js';
-import { escaped, quote, withStage } from '../query/logql.js';
-import { el, show, table } from '../shell/dom.js';
+import { mostFrequent } from '../query/fields.js';
 import { before, stepFor } from '../time/time.js';
 import { topValues } from './top.js';
 
@@ -149,7 +149,7 @@ function failed(error) {
 async function nameServices(found, cells, query, span, signal) {
   for (const [at, { pattern }] of found.entries()) {
     const parameters = { query: withStage(query, `|> ${quote(pattern)}`), ...within(span), limit: SAMPLE_LINES };
-    const fill = (/** @type {{ data: { result: import('../lines/lines.js').Stream[] } }} */ { data }) => {
+    const fill = (/** @type {{ data: { result: import('../api/lines.js').Stream[] } }} */ { data }) => {
       const names = mostFrequent(data.result.map(({ stream }) => stream.service_name).filter(Boolean));
       cells[at].title = names.join(', ');
       show(cells[at], names.slice(0, 2).join(', '), names.length > 2 && ` +${names.length - 2}`);

@@ -2,10 +2,10 @@
 // retention period. The server words the causes and remedies.
 
 import { ask, within } from '../api/api.js';
-import { bytes, count, several } from '../charts/numbers.js';
-import { parts, quote } from '../query/logql.js';
-import { el, show, table } from '../shell/dom.js';
-import { reveal } from '../shell/frame.js';
+import { el, show, table } from '../base/dom.js';
+import { parts, quote } from '../base/logql.js';
+import { bytes, count, several } from '../base/numbers.js';
+import { reveal } from '../frame/frame.js';
 import { writeTime } from '../time/time.js';
 
 /** @typedef {{ reason: string, retryable: boolean, lines: number, pushes: number, bytes: number }} Counted */

@@ -3,16 +3,16 @@
 import { detectedFields } from '../api/api.js';
 import { hasTooManyValues } from '../api/counts.js';
 import { sent } from '../api/query.js';
-import { count, several, short } from '../charts/numbers.js';
-import { isBound, namesIn } from '../lines/fields.js';
+import { el, show } from '../base/dom.js';
+import { needsWholeRange } from '../base/logql.js';
+import { count, several, short } from '../base/numbers.js';
 import { columnOf } from '../lines/table.js';
-import { needsWholeRange } from '../query/logql.js';
+import { isBound, namesIn } from '../query/fields.js';
 import { having, selectable, valueFilter } from '../query/refine.js';
-import { el, show } from '../shell/dom.js';
 import { writeSpan } from '../time/time.js';
 import { frequentValues } from './top.js';
 
-/** @typedef {import('../lines/lines.js').Line} Line */
+/** @typedef {import('../api/lines.js').Line} Line */
 /** @typedef {import('../query/refine.js').Field & { values?: number }} Field */
 /** @typedef {{ query: string, span: import('../time/time.js').Span, signal: AbortSignal, actions: import('../query/refine.js').Actions }} Search */
 

@@ -1,12 +1,12 @@
 // The most frequent values of a field in the whole time range, with their shares.
 
 import { countLines, hasTooManyValues } from '../api/counts.js';
-import { count, several } from '../charts/numbers.js';
+import { el, overBar, show, table } from '../base/dom.js';
+import { withStage } from '../base/logql.js';
+import { count, several } from '../base/numbers.js';
+import { modal } from '../base/popup.js';
 import { plain } from '../lines/paint.js';
-import { withStage } from '../query/logql.js';
 import { valueFilter } from '../query/refine.js';
-import { el, overBar, show, table } from '../shell/dom.js';
-import { modal } from '../shell/popup.js';
 
 /** @typedef {import('../time/time.js').Span} Span */
 

@@ -1,11 +1,11 @@
 // What is wrong now, for the start page: the services with the most errors.
 
 import { countIndexedTrends, countLines } from '../api/counts.js';
-import { count } from '../charts/numbers.js';
+import { el, show, table } from '../base/dom.js';
+import { errorFilter } from '../base/levels.js';
+import { escaped, quote } from '../base/logql.js';
+import { count } from '../base/numbers.js';
 import { BARS, change, sparkline } from '../charts/trend.js';
-import { errorFilter } from '../lines/levels.js';
-import { escaped, quote } from '../query/logql.js';
-import { el, show, table } from '../shell/dom.js';
 import { before, fixed } from '../time/time.js';
 
 /** @typedef {import('../time/time.js').Span} Span */

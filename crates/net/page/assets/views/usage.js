@@ -1,14 +1,14 @@
 // Usage: bytes received, stored and read by label, and the patterns with the most bytes.
 
 import { ask, labelNames, within } from '../api/api.js';
-import { coloursOf } from '../charts/colours.js';
-import { bytes, count, percent } from '../charts/numbers.js';
+import { coloursOf } from '../base/colours.js';
+import { el, show, table } from '../base/dom.js';
+import { parts } from '../base/logql.js';
+import { bytes, count, percent } from '../base/numbers.js';
 import { plot } from '../charts/plot.js';
-import { parts } from '../query/logql.js';
-import { el, show, table } from '../shell/dom.js';
-import { reveal } from '../shell/frame.js';
+import { reveal } from '../frame/frame.js';
+import { command, reachText } from '../frame/notices.js';
 import { clipped, elapsed, fixed, stepFor, writeSpan } from '../time/time.js';
-import { command, reachText } from './notices.js';
 import { paintedPattern } from './patterns.js';
 
 /** @typedef {import('../time/time.js').Span} Span */

@@ -2,17 +2,17 @@
 // button for each added filter.
 
 import { labelNames, labelValues } from '../api/api.js';
-import { byId, el, show } from '../shell/dom.js';
-import { chooser, popup } from '../shell/popup.js';
+import { byId, el, show } from '../base/dom.js';
+import { ALL_STREAMS, isKeyword, parts, quote, withMatcher, withoutMatcher, withText } from '../base/logql.js';
+import { chooser, popup } from '../base/popup.js';
+import { filtersIn, selectable, titleOf, toggled, valueFilter } from '../query/refine.js';
+import { isPlain, isSearch, split } from '../query/words.js';
 import { resolve } from '../time/time.js';
-import { ALL_STREAMS, isKeyword, parts, quote, withMatcher, withoutMatcher, withText } from './logql.js';
-import { filtersIn, selectable, titleOf, toggled, valueFilter } from './refine.js';
-import { isPlain, isSearch, split } from './words.js';
 
 const WORDS = { '=': 'is', '!=': 'is not', '=~': 'matches', '!~': 'does not match' };
 
 export class Filters {
-  /** @param {import('../shell/page.js').Page} page */
+  /** @param {import('./page.js').Page} page */
   constructor(page) {
     this.page = page;
     this.root = byId('filters', HTMLElement);
@@ -47,7 +47,7 @@ export class Filters {
     return el('span', { class: 'chip added' }, el('code', { title: filter }, title), remove);
   }
 
-  /** @param {string} query @param {import('./logql.js').Matcher} matcher @param {number} index */
+  /** @param {string} query @param {import('../base/logql.js').Matcher} matcher @param {number} index */
   matcherChip(query, { name, op, value, start, end }, index) {
     const { page } = this;
     const word = WORDS[/** @type {keyof typeof WORDS} */ (op)] ?? op;

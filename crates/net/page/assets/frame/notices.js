@@ -1,10 +1,10 @@
 // What the server has found at its start, such as Loki's data, and commands to copy.
 
 import { ask } from '../api/api.js';
-import { copy, el } from '../shell/dom.js';
-import { parts } from '../shell/frame.js';
-import { settings } from '../shell/settings.js';
+import { copy, el } from '../base/dom.js';
+import { settings } from '../base/settings.js';
 import { writeTime } from '../time/time.js';
+import { parts } from './frame.js';
 
 /** @typedef {{ kind: string, text: string, remedy: string }} Notice */
 
@@ -53,7 +53,7 @@ export async function warnOfRetention(signal) {
   if (notice && notice.text !== parts.warning.textContent) parts.warning.textContent = notice.text;
 }
 
-/** @param {string} title @param {string} text @param {import('../shell/dom.js').Child} [explanation] */
+/** @param {string} title @param {string} text @param {import('../base/dom.js').Child} [explanation] */
 export function command(title, text, explanation) {
   const button = el('button', { onclick: () => copy(button, text) }, 'Copy');
   return el('div', { class: 'command' }, el('h3', null, title), explanation, el('pre', { tabindex: 0 }, text), button);

@@ -1,10 +1,10 @@
 // Tenant selection. Users choose among their own tenants. Without users, or with access to all, the name is typed.
 
 import { hasCode, isTenant } from '../api/api.js';
-import { notices } from '../views/notices.js';
-import { el } from './dom.js';
+import { el } from '../base/dom.js';
+import { choose, settings } from '../base/settings.js';
 import { inquire, notify, parts } from './frame.js';
-import { choose, settings } from './settings.js';
+import { notices } from './notices.js';
 
 /** The only tenant of the user, for which no header is needed. */
 let onlyTenant = '';

@@ -1,13 +1,13 @@
 // The changes that a click in a result can make. Filters go beside the typed text, and never into it.
 
+import { filtersIn, having, selectable, toggled, valueFilter } from '../query/refine.js';
+import { columnsOf } from '../query/state.js';
+import { isPlain, withWords } from '../query/words.js';
 import { topValues } from '../views/top.js';
-import { filtersIn, having, selectable, toggled, valueFilter } from './refine.js';
-import { columnsOf } from './state.js';
-import { isPlain, withWords } from './words.js';
 
-/** @param {import('../shell/page.js').Page} page @returns {import('./refine.js').Actions} */
+/** @param {import('./page.js').Page} page @returns {import('../query/refine.js').Actions} */
 export function actionsOf(page) {
-  /** @type {import('./refine.js').Actions} */
+  /** @type {import('../query/refine.js').Actions} */
   const actions = {
     addStages: (filter, view) => {
       const { stages } = page.state;

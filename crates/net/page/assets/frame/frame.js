@@ -1,7 +1,7 @@
 // The page's fixed elements and their visibility.
 
-import { byId, el, show } from './dom.js';
-import { choose, settings } from './settings.js';
+import { byId, el, show } from '../base/dom.js';
+import { choose, settings } from '../base/settings.js';
 
 /** @param {string} id */
 const part = (id) => byId(id, HTMLElement);
@@ -100,7 +100,7 @@ export function reveal(kind, hasChart = false) {
   buttons.fields.setAttribute('aria-pressed', String(!parts.fields.hidden));
 }
 
-/** Shows a notice above the result. An empty message hides it. @param {...import('./dom.js').Child} message */
+/** Shows a notice above the result. An empty message hides it. @param {...import('../base/dom.js').Child} message */
 export function notify(...message) {
   parts.notice.hidden = !message.some(Boolean);
   show(parts.notice, ...message);

@@ -1,11 +1,11 @@
 // The menu with browser settings, links to other pages and keyboard shortcuts.
 
 import { rulesLink } from '../alerts/ruler.js';
-import { refusalsLink } from '../views/refusals.js';
-import { el } from './dom.js';
-import { popup } from './popup.js';
-import { choose, settings } from './settings.js';
-import { chooseTenant, whoami } from './tenants.js';
+import { el } from '../base/dom.js';
+import { popup } from '../base/popup.js';
+import { choose, settings } from '../base/settings.js';
+import { chooseTenant, whoami } from '../frame/tenants.js';
+import { refusalsLink } from './refusals.js';
 
 const KEYS = [
   ['/', 'focus the query'],

@@ -1,8 +1,8 @@
 // The fields of a line: its labels, its metadata, and those that the server has found in its text.
 
-import { isKeyword } from '../query/logql.js';
+import { isKeyword } from '../base/logql.js';
 
-/** @typedef {import('./lines.js').Line} Line */
+/** @typedef {import('../api/lines.js').Line} Line */
 /**
  * @typedef {object} Field
  * @property {string} name
@@ -71,7 +71,7 @@ export function elementsIn(lines, name) {
   return mostFrequent(elements).filter(Boolean);
 }
 
-/** @param {import('./lines.js').Labels} labels @param {Field['origin']} origin @returns {Field[]} */
+/** @param {import('../api/lines.js').Labels} labels @param {Field['origin']} origin @returns {Field[]} */
 function given(labels, origin) {
   return Object.entries(labels).map(([name, value]) => ({
     name,

@@ -1,6 +1,6 @@
 // Converts lines from API responses to rows of the list.
 
-import { levelOf } from './levels.js';
+import { levelOf } from '../base/levels.js';
 
 /** @typedef {Record<string, string>} Labels */
 
@@ -13,7 +13,7 @@ import { levelOf } from './levels.js';
  * @property {Labels} metadata structured metadata
  * @property {Labels} parsed labels extracted by the query's stages
  * @property {Found[]} fields the other fields in its text
- * @property {import('./levels.js').Level} level
+ * @property {import('../base/levels.js').Level} level
  */
 
 /** @typedef {[name: string, value: string, parser: string]} Found */

@@ -2,10 +2,10 @@
 
 import { ask, within } from '../api/api.js';
 import { sent } from '../api/query.js';
-import { el, show } from '../shell/dom.js';
+import { el, show } from '../base/dom.js';
 import { now } from '../time/now.js';
 import { lengthOf } from '../time/time.js';
-import { isRecorded, refusalsLink } from '../views/refusals.js';
+import { isRecorded, refusalsLink } from './refusals.js';
 
 /** @typedef {{ kind: string, message: string, timestamp?: string, suggestion?: { query: string, search?: string } }} Reason */
 

@@ -1,14 +1,14 @@
 // The time range picker.
 
 import { ask } from '../api/api.js';
-import { el } from '../shell/dom.js';
-import { popup } from '../shell/popup.js';
-import { choose, settings } from '../shell/settings.js';
-import { now } from './now.js';
-import { CLOCK, parseTime, UNITS } from './parse.js';
-import { describe, faultOf, fixed, lengthOf, QUICK, resolve, writeTime } from './time.js';
+import { el } from '../base/dom.js';
+import { popup } from '../base/popup.js';
+import { choose, settings } from '../base/settings.js';
+import { now } from '../time/now.js';
+import { CLOCK, parseTime, UNITS } from '../time/parse.js';
+import { describe, faultOf, fixed, lengthOf, QUICK, resolve, writeTime } from '../time/time.js';
 
-/** @typedef {import('./time.js').Range} Range */
+/** @typedef {import('../time/time.js').Range} Range */
 
 /** The longest range that a query may have, and the tenant whose limit that is. It begins with the server's default. */
 const longest = { ms: 30 * UNITS.d, tenant: /** @type {string | null} */ (null) };

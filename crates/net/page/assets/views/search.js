@@ -1,21 +1,21 @@
 // Shows the result of a log query: its lines, with counts by level or by a field. More lines load on scroll.
 
 import { counting, countLevels, countValues } from '../api/counts.js';
+import { hasId, isMatch, onlyNew } from '../api/lines.js';
 import { Pager } from '../api/pager.js';
 import { sent } from '../api/query.js';
-import { count, seconds, several, short } from '../charts/numbers.js';
-import { hasStage, picker, quote, withStage } from '../query/logql.js';
+import { announce, el, show } from '../base/dom.js';
+import { hasStage, picker, quote, withStage } from '../base/logql.js';
+import { count, seconds, several, short } from '../base/numbers.js';
+import { notify, parts, reveal } from '../frame/frame.js';
+import { reach } from '../frame/notices.js';
+import { Progress } from '../lines/progress.js';
+import { fieldName, fieldValue, mostFrequent } from '../query/fields.js';
 import { filtersIn, having, levelFilter, selectable, valueFilter } from '../query/refine.js';
-import { announce, el, show } from '../shell/dom.js';
-import { notify, parts, reveal } from '../shell/frame.js';
-import { reach } from '../views/notices.js';
-import { fieldName, fieldValue, mostFrequent } from './fields.js';
-import { hasId, isMatch, onlyNew } from './lines.js';
-import { Progress } from './progress.js';
 import { reasons } from './reasons.js';
 
 /** @typedef {import('../api/counts.js').Counts} Counts */
-/** @typedef {import('./lines.js').Line} Line */
+/** @typedef {import('../api/lines.js').Line} Line */
 /** @typedef {import('../query/state.js').State} State */
 
 /** Number of lines that are fetched at first: enough for several screens, and still fast. */
@@ -31,7 +31,7 @@ const LINKED_MAX = 20_000;
 const CHEAP_MS = 2000;
 
 export class Search {
-  /** @param {import('./list.js').List} list @param {import('../charts/chart.js').Chart} chart @param {import('../query/refine.js').Actions} actions */
+  /** @param {import('../lines/list.js').List} list @param {import('../charts/chart.js').Chart} chart @param {import('../query/refine.js').Actions} actions */
   constructor(list, chart, actions) {
     this.list = list;
     this.chart = chart;
@@ -96,7 +96,7 @@ export class Search {
     if (!lines.length) return this.explain(performance.now() - begun).then(() => explanation);
     await this.drawChart(levels, fieldName(state.split));
     const isCheap = performance.now() - begun < CHEAP_MS;
-    const { sidebar } = await import('../views/sidebar.js');
+    const { sidebar } = await import('./sidebar.js');
     if (!signal.aborted && !parts.fields.hidden) {
       const search = { query: text, span, signal, actions: this.actions };
       sidebar(parts.fields, search, lines, isCheap).catch((error) => {
