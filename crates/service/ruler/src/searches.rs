@@ -1,6 +1,6 @@
 //! Saved searches in the bucket. Each object `saved-searches/<tenant>/<name>` is one of them, as JSON.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,13 @@ pub(crate) struct SavedSearch {
     pub(crate) query: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) range: Option<SavedRange>,
+    /// The web UI's presentation of the lines, by the names in [`LAYOUT`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) layout: BTreeMap<String, String>,
 }
+
+/// The parameters of the web UI's address that a search keeps.
+pub(crate) const LAYOUT: [&str; 4] = ["view", "columns", "split", "order"];
 
 /// A time range as the web UI writes it: each end is milliseconds since the epoch, or relative, such as `now-7d/d`.
 #[derive(Debug, Deserialize, Serialize)]

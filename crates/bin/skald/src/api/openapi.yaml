@@ -823,6 +823,10 @@ paths:
       parameters:
         - {name: from, in: query, schema: {type: string}, description: "Start of the time range to keep with the search: milliseconds since the epoch, or a relative time such as `now-7d`."}
         - {name: to, in: query, schema: {type: string}, description: "End of that range. It is required with `from`."}
+        - {name: columns, in: query, schema: {type: string}, description: "The fields of the web UI's table, with commas between them."}
+        - {name: split, in: query, schema: {type: string}, description: "The field that splits the web UI's chart."}
+        - {name: order, in: query, schema: {type: string}, description: "`oldest` shows the oldest line first."}
+        - {name: view, in: query, schema: {type: string}, description: "`patterns` shows patterns in place of lines."}
       requestBody: {required: true, content: {text/plain: {}}}
       responses:
         "204": {description: "It is saved."}

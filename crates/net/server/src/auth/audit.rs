@@ -47,8 +47,8 @@ const OTHERS: &[&[&str]] = &[
     &["start", "end", "time", "since", "step", "against", "baseline_start", "baseline_end", "cursor", "at"],
     // The lines, labels and fields that are returned.
     &["limit", "line_limit", "field_limit", "direction", "interval", "by", "targetLabels", "columns", "order", "deep"],
-    // The time range of a saved search.
-    &["from", "to"],
+    // The time range and the layout of a saved search.
+    &["from", "to", "view", "split"],
     // The rules that are listed or deleted.
     &["labels", "type", "group", "file[]", "rule_group[]", "rule_name[]"],
     // The kind of a change.
@@ -56,7 +56,7 @@ const OTHERS: &[&[&str]] = &[
 ];
 
 /// Those of the other parameters that hold parts of a query, or values of lines.
-const QUOTING: &[&str] = &["by", "targetLabels", "columns", "cursor", "labels"];
+const QUOTING: &[&str] = &["by", "targetLabels", "columns", "split", "cursor", "labels"];
 
 /// The routes for operators that report on all tenants, and so count as queries.
 const REPORTS_OF_TENANTS: [&str; 2] = ["/tenants/usage", "/tenants/refusals"];

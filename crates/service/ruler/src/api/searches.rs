@@ -17,7 +17,7 @@ use skald_server::{ApiError, Audit, Bounded, query_text};
 
 use super::error::{api_error, job_error};
 use crate::{
-    searches::{SEARCH_BYTES_MAX, SEARCHES_MAX, SavedRange, SavedSearch},
+    searches::{LAYOUT, SEARCH_BYTES_MAX, SEARCHES_MAX, SavedRange, SavedSearch},
     shared::Shared,
 };
 
@@ -52,9 +52,9 @@ async fn save(
     audit.detail("query", &query_text(&query));
     let [from, to] = ["from", "to"].map(|name| params.get(name).cloned().unwrap_or_default());
     let range = (!from.is_empty() || !to.is_empty()).then_some(SavedRange { from, to });
-    let own = bound.clone();
-    let search =
-        shared.workers.run(move |_| confined(SavedSearch { name, query, range }, &own)).await.map_err(job_error)??;
+    let layout = params.into_iter().filter(|(name, value)| LAYOUT.contains(&&**name) && !value.is_empty()).collect();
+    let (search, own) = (SavedSearch { name, query, range, layout }, bound.clone());
+    let search = shared.workers.run(move |_| confined(search, &own)).await.map_err(job_error)??;
     match visibility(&shared, &tenant, &search.name, bound).await? {
         Some(true) => {}
         Some(false) => {
@@ -130,8 +130,9 @@ mod tests {
     #[test]
     fn a_search_stays_within_the_selector_of_its_author() {
         let [own, other] = [r#"{team="a"}"#, r#"{team="b"}"#].map(|selector| Bound::parse(selector).unwrap());
-        let save =
-            |query: &str, bound| confined(SavedSearch { name: "n".into(), query: query.into(), range: None }, bound);
+        let save = |query: &str, bound| {
+            confined(SavedSearch { name: "n".into(), query: query.into(), range: None, layout: [].into() }, bound)
+        };
         let search = save(r#"{app="x"} |= "secret""#, &own).unwrap();
         assert_eq!(search.query, r#"{app="x", team="a"} |= "secret""#);
         let open = Bound::default();

@@ -5,18 +5,27 @@ use super::*;
 /// A search in version 1 of its format.
 const STORED: &str = r#"{"name":"Zü/1","query":"{app=\"shop\"}"}"#;
 
+/// A search with a layout.
+const STORED_TABLE: &str = r#"{"name":"Zü/2","query":"{a=`b`}","layout":{"columns":"path,status","order":"oldest"}}"#;
+
 const AS_JSON: &str =
     r#"{"searches":[{"name":"..","interval":"30s","rules":[{"alert":"A","expr":"vector(0)","for":"1h"}]}]}"#;
 
 #[tokio::test]
 async fn statuses_and_bodies() {
     let (folder, store) = (tempfile::tempdir().unwrap(), Arc::new(MemoryStore::new()));
-    for (key, body) in [("t/Z=c3=bc=2f1", STORED), ("t/broken", "{"), ("t2/other", STORED)] {
+    for (key, body) in
+        [("t/Z=c3=bc=2f1", STORED), ("t/Z=c3=bc=2f2", STORED_TABLE), ("t/broken", "{"), ("t2/other", STORED)]
+    {
         store.put(&format!("saved-searches/{key}"), body.into()).await.unwrap();
     }
     let url = Arc::new(World::default()).serve().await;
     let ruler = ruler(&url, config(&url), &folder, store, Limits::default()).await;
     for (method, path, body, status, part) in [
+        (Method::GET, "searches", "", 200, r#""layout":{"columns":"path,status","order":"oldest"}"#),
+        (Method::DELETE, "searches/Z%C3%BC%2F2", "", 204, ""),
+        (Method::POST, "searches/a?view=patterns&split=&other=1", "{a=`b`}", 204, ""),
+        (Method::GET, "searches", "", 200, r#""layout":{"view":"patterns"}"#),
         (Method::POST, "searches/a", "{a=`b`}", 204, ""),
         (Method::GET, "searches", "", 200, &*format!(r#"[{{"name":"a","query":"{{a=`b`}}"}},{STORED}]"#)),
         (Method::POST, "searches/a?from=now-7d&to=now", "{a=`b`}", 204, ""),
