@@ -1,5 +1,6 @@
 //! End-to-end tests of the web UI, each with a browser and its own server, and of Grafana's requests.
 
+mod address;
 mod alerts;
 mod causes;
 mod clicking;

@@ -49,6 +49,7 @@ files![
     "api/slices.js",
     "api/tail.js",
     "api/transports.js",
+    "base/address.js",
     "base/colours.js",
     "base/dom.js",
     "base/levels.js",

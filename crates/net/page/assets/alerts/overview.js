@@ -1,6 +1,7 @@
 // The alerts on the start page: whatever keeps them from arriving, and those that fire.
 
 import { ask } from '../api/api.js';
+import { pageAddress } from '../base/address.js';
 import { el, show } from '../base/dom.js';
 import { count } from '../base/numbers.js';
 import { writeTime } from '../time/time.js';
@@ -8,7 +9,7 @@ import { deliveryProblems, failure, LINK, receiverProblems } from './ruler.js';
 
 const MINUTE_MS = 60e3;
 const LISTED_MAX = 5;
-const RULES = '?view=rules';
+const RULES = 'view=rules';
 
 /** Returns the lists, whose content follows. @param {AbortSignal} signal */
 export function alertsOverview(signal) {
@@ -20,7 +21,7 @@ export function alertsOverview(signal) {
     const ofDelivery = [...(await receiverProblems(groups, signal)), ...deliveries.flatMap(deliveryProblems)];
     const ofRules = rules.filter(({ health }) => health === 'err').map((it) => `${it.name} fails: ${it.lastError}`);
     const problems = [...ofDelivery, ...ofRules].map((text) =>
-      el('li', { class: 'broken' }, el('span', null, text), el('a', { href: RULES }, 'Rules and alerts')),
+      el('li', { class: 'broken' }, el('span', null, text), el('a', { href: pageAddress(RULES) }, 'Rules and alerts')),
     );
     const firing = rules.flatMap(({ alerts }) => alerts ?? []).filter(({ state }) => state === 'firing');
     firing.sort((a, b) => Date.parse(b.activeAt) - Date.parse(a.activeAt));
@@ -37,7 +38,7 @@ export function alertsOverview(signal) {
 
 /** @param {import('./ruler.js').Alert} alert */
 function item({ labels: { alertname, ...labels }, annotations, activeAt }) {
-  const href = annotations[LINK]?.startsWith('query=') ? `?${annotations[LINK]}` : RULES;
+  const href = pageAddress(annotations[LINK]?.startsWith('query=') ? annotations[LINK] : RULES);
   const text = [annotations.summary, Object.values(labels).join(', ')].filter(Boolean).join(' · ');
   const since = writeTime(Math.floor(Date.parse(activeAt) / MINUTE_MS) * MINUTE_MS);
   return el('li', null, el('a', { href }, alertname), ' ', text, el('small', null, `since ${since}`));
@@ -45,6 +46,7 @@ function item({ labels: { alertname, ...labels }, annotations, activeAt }) {
 
 /** @param {string} title @param {HTMLElement[]} items @param {number} total */
 function list(title, items, total) {
-  const more = total > LISTED_MAX && el('p', null, el('a', { href: RULES }, `and ${count(total - LISTED_MAX)} more`));
+  const more =
+    total > LISTED_MAX && el('p', null, el('a', { href: pageAddress(RULES) }, `and ${count(total - LISTED_MAX)} more`));
   return total ? [el('h2', null, title), el('ul', null, ...items.slice(0, LISTED_MAX)), more] : [];
 }

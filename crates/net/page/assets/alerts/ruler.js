@@ -1,6 +1,7 @@
 // What the start page, the list of rules and the dialog of an alert know about the ruler.
 
 import { ask, change, hasCode } from '../api/api.js';
+import { pageAddress } from '../base/address.js';
 import { el } from '../base/dom.js';
 import { several } from '../base/numbers.js';
 import { writeTime } from '../time/time.js';
@@ -91,7 +92,7 @@ export function lastDelivery({ receiver, result, time }) {
 
 /** Returns a link to the list of rules. */
 export function rulesLink() {
-  return el('a', { href: '?view=rules' }, 'Rules and alerts');
+  return el('a', { href: pageAddress('view=rules') }, 'Rules and alerts');
 }
 
 /** @param {number} ms */

@@ -1,6 +1,7 @@
 // The tenant's rules with their alerts, the most urgent first.
 
 import { ApiError, ask } from '../api/api.js';
+import { pageAddress } from '../base/address.js';
 import { deleter, el, show, table } from '../base/dom.js';
 import { quote } from '../base/logql.js';
 import { count, several, short } from '../base/numbers.js';
@@ -116,7 +117,7 @@ function card(group, rule, state, tools) {
     'article',
     { class: `rule ${state}` },
     el('h3', null, el('span', { class: 'state' }, state), ' ', rule.name, ...tools),
-    el('a', { href: `?${new URLSearchParams({ query: rule.query.trim() })}` }, el('code', null, rule.query.trim())),
+    el('a', { href: pageAddress({ query: rule.query.trim() }) }, el('code', null, rule.query.trim())),
     el('p', { class: 'quiet' }, facts.filter(Boolean).join(' · ')),
     rule.lastError && el('p', { class: 'problem' }, rule.lastError),
     rule.warning && el('p', { class: 'problem' }, `Warning: ${rule.warning}`),
@@ -143,7 +144,7 @@ function row({ labels, annotations, state, activeAt, value }) {
       .map(([name, text]) =>
         el('p', null, el('small', null, `${name}: `), name === 'lines' ? el('code', null, text.trimEnd()) : text),
       ),
-    place?.startsWith('query=') && el('p', null, el('a', { href: `?${place}` }, 'Show the lines')),
+    place?.startsWith('query=') && el('p', null, el('a', { href: pageAddress(place) }, 'Show the lines')),
   );
   return [description, state, toSecond(Date.parse(activeAt)), value.endsWith('Inf') ? value : short(Number(value))];
 }

@@ -5,16 +5,16 @@ import { countTrend, writeTotal } from '../api/counts.js';
 import { checkbox, deleter, el, ignoreRepeats, show, table } from '../base/dom.js';
 import { BARS, sparkline } from '../charts/trend.js';
 import { mayChangeRules } from '../frame/tenants.js';
+import { layoutOf, read } from '../query/state.js';
 import { toWords } from '../query/words.js';
 import { describe, resolve } from '../time/time.js';
 import { failure, REFUSALS } from './ruler.js';
 
 /** @typedef {import('../time/time.js').Range} Range */
 
-/** @typedef {{ name: string, query: string, range?: Range }} Saved */
+/** @typedef {import('../query/state.js').State} State */
 
-/** The saved search that the user has opened or saved since the start page. @type {Saved | undefined} */
-let opened;
+/** @typedef {{ name: string, query: string, range?: Range, layout?: Record<string, string> }} Saved */
 
 /** @param {AbortSignal} [signal] @returns {Promise<Saved[]>} */
 const load = async (signal) => (await ask('loki/api/v1/searches', {}, signal)).data;
@@ -85,43 +85,49 @@ export async function report(status, outcome) {
   show(status, await outcome.catch(problem));
 }
 
-/** @param {string} query @param {Range} range */
-export function saveForm(query, range) {
+/** @param {string} query @param {State} state @param {(name: string) => void} saved */
+export function saveForm(query, state, saved) {
+  const range = { from: state.from, to: state.to };
   const span = resolve(range);
   // Milliseconds mean the same in every zone.
   const written = (/** @type {'from' | 'to'} */ end) =>
     range[end].startsWith('now') ? range[end] : String(span[end]).padStart(13, '0');
   const kept = { from: written('from'), to: written('to') };
   // A search of the past finds nothing without its range.
-  const { label, input } = checkbox(
-    `Keep the time range: ${describe(range)}`,
-    range.to !== 'now' || Boolean(opened?.range),
-  );
-  const save = async (/** @type {string} */ name) => {
-    await change('POST', ['searches', name], query, input.checked ? kept : {});
-    opened = { name, query, range: input.checked ? kept : undefined };
+  const { label, input } = checkbox(`Keep the time range: ${describe(range)}`, range.to !== 'now');
+  let isChosen = false;
+  input.addEventListener('input', () => (isChosen = true));
+  // This also runs before the first save, so that a search keeps its range unless the user says otherwise.
+  const names = async () => {
+    const searches = await load();
+    if (!isChosen) input.checked ||= searches.some(({ name, range }) => name === state.saved && range);
+    return searches.map(({ name }) => name);
   };
-  const names = async () => (await load()).map(({ name }) => name);
+  if (state.saved) names().catch(() => {});
+  const save = async (/** @type {string} */ name) => {
+    const { view, ...layout } = layoutOf(state);
+    const parameters = { ...(input.checked && kept), ...(view === 'patterns' && { view }), ...layout };
+    await change('POST', ['searches', name], query, parameters);
+    saved(name);
+  };
   const done = 'Saved. It is on the start page of all who may see its streams.';
-  return namingForm({ names, save, done, name: opened?.name }, label);
+  return namingForm({ names, save, done, name: state.saved || undefined }, label);
 }
 
 /**
  * Returns the list, whose counts follow.
  *
  * @param {Range} current the range of the searches that have none
- * @param {(change: Partial<import('../query/state.js').State>) => void} go @param {AbortSignal} signal
+ * @param {(change: Partial<State>) => void} go @param {AbortSignal} signal
  */
 export function savedSearches(current, go, signal) {
   const root = el('div', { id: 'saved', class: 'totals' });
-  opened = undefined;
   const fill = async () => {
     const [searches, mayDelete] = await Promise.all([load(signal), mayChangeRules()]);
-    const rows = searches.map(({ name, query, range }) => {
-      const run = () => {
-        opened = { name, query, range };
-        go({ query: toWords(query), ...(range && { from: range.from, to: range.to }) });
-      };
+    const rows = searches.map(({ name, query, range, layout }) => {
+      const shown = layoutOf(read(String(new URLSearchParams(layout))));
+      const run = () =>
+        go({ query: toWords(query), saved: name, ...shown, ...(range && { from: range.from, to: range.to }) });
       const open = el('button', { class: 'plain', title: query, onclick: run }, name);
       const title = el('div', null, open, el('small', null, describe(range ?? current)));
       const remove = () => change('DELETE', ['searches', name]).then(() => open.closest('tr')?.remove());

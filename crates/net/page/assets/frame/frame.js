@@ -41,6 +41,7 @@ export const buttons = {
   home: button('home'),
   run: button('run'),
   live: button('live'),
+  tenant: button('tenant'),
   range: button('range'),
   more: button('more'),
   cost: button('cost'),

@@ -3,7 +3,7 @@
 import { hasCode, isTenant } from '../api/api.js';
 import { el } from '../base/dom.js';
 import { choose, settings } from '../base/settings.js';
-import { inquire, notify, parts } from './frame.js';
+import { buttons, inquire, notify, parts } from './frame.js';
 import { notices } from './notices.js';
 
 /** The only tenant of the user, for which no header is needed. */
@@ -39,30 +39,34 @@ export function currentTenant() {
   return settings.tenant || onlyTenant;
 }
 
-/** Adds the tenant to a link, which would otherwise show the lines of its reader's tenant. @param {string} link */
-export function withTenant(link) {
-  const address = new URL(link);
-  if (currentTenant()) address.searchParams.set('tenant', currentTenant());
-  return address.href;
-}
-
-/** Uses the tenant that the address names, and stores it if the user has it. */
+/** Uses the tenant that the address names. If the user has that tenant, it becomes the default of new tabs. */
 export async function takeLinkedTenant() {
   const tenant = new URLSearchParams(location.search).get('tenant');
-  if (!tenant) return;
-  settings.tenant = tenant;
+  if (tenant) settings.tenant = tenant;
+  showTenant();
   const { user, tenants } = await whoami();
+  showTenant();
+  if (!tenant) return;
   const isOwn = tenants.length === 0 || tenant.split('|').every((name) => tenants.includes(name));
-  if (user !== null && isOwn && isTenant(tenant) && settings.tenant === tenant) chooseTenant(tenant);
+  if (user !== null && isOwn && isTenant(tenant) && settings.tenant === tenant) choose('tenant', tenant);
 }
 
-/** Stores the tenant. That of a link leaves the address, where it would undo the choice. @param {string} tenant */
+/** Switches to a tenant. *Back* returns to the previous one. @param {string} tenant */
 export function chooseTenant(tenant) {
+  if (currentTenant() && tenant !== currentTenant()) history.pushState(history.state, '');
   choose('tenant', tenant);
-  const address = new URL(location.href);
-  if (!address.searchParams.has('tenant')) return;
-  address.searchParams.delete('tenant');
+  showTenant();
+}
+
+/** Names the tenant in the header and in the address. */
+function showTenant() {
+  const [tenant, address] = [currentTenant(), new URL(location.href)];
+  if (tenant) address.searchParams.set('tenant', tenant);
+  else address.searchParams.delete('tenant');
   history.replaceState(history.state, '', address);
+  buttons.tenant.textContent = tenant;
+  buttons.tenant.title = `Tenant ${tenant}`;
+  buttons.tenant.hidden = !tenant;
 }
 
 /** Returns whether choosing another tenant may fix the error. @param {unknown} error */

@@ -1,5 +1,7 @@
 // The query and view state. All of it is in the URL, so that a link reproduces the page.
 
+import { pageAddress } from '../base/address.js';
+
 /**
  * @typedef {object} State
  * @property {string} query the typed text
@@ -7,7 +9,7 @@
  * @property {string} from
  * @property {string} to
  * @property {import('../charts/metric.js').View | 'patterns' | 'usage' | 'refusals' | 'rules'} view
- * @property {string} by the label by which usage is grouped
+ * @property {string} by the label by which usage is grouped, or whose values the start page lists
  * @property {boolean} live
  * @property {string} columns the fields of the table, with commas between them; empty for whole lines
  * @property {'' | 'oldest'} order
@@ -16,6 +18,7 @@
  * @property {string} baseline the lines with which the result is compared: `services`, `before`, or the times `from-to` in
  *   milliseconds
  * @property {string} line the line to expand
+ * @property {string} saved the name of the saved search that was opened or saved since the start page
  */
 
 /** @type {State} */
@@ -33,6 +36,7 @@ const DEFAULTS = {
   refresh: '',
   baseline: '',
   line: '',
+  saved: '',
 };
 
 /** @type {State['view'][]} */
@@ -58,6 +62,7 @@ export function read(search) {
     refresh: REFRESH_SECONDS.find((seconds) => seconds === parameters.get('refresh')) ?? '',
     baseline: /^(\d+-\d+|services|before)$/.exec(parameters.get('baseline') ?? '')?.[0] ?? '',
     line: parameters.get('line') ?? '',
+    saved: parameters.get('saved') ?? '',
   };
 }
 
@@ -73,9 +78,20 @@ export function write(state) {
     if (value !== DEFAULTS[/** @type {keyof State} */ (name)])
       parameters.set(name, value === true ? '1' : String(value));
   }
-  // A link's tenant stays until it is accepted or replaced. Otherwise a reload would show the lines of another.
-  const tenant = new URLSearchParams(location.search).get('tenant');
-  if (tenant) parameters.set('tenant', tenant);
-  const search = parameters.toString();
-  return location.pathname + (search && `?${search}`);
+  return pageAddress(parameters);
+}
+
+/** Returns the parts of the state that a saved search keeps besides its query and range. @param {State} state */
+export function layoutOf({ view, columns, split, order }) {
+  return { view, columns, split, order };
+}
+
+/**
+ * Returns the first of `ranges` that ends now, or else the default range.
+ *
+ * @param {...(import('../time/time.js').Range | null | undefined)} ranges
+ */
+export function presentRange(...ranges) {
+  const { from, to } = ranges.find((range) => /^now(\/\w)?$/.test(range?.to ?? '')) ?? DEFAULTS;
+  return { from, to };
 }

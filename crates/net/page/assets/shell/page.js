@@ -15,7 +15,7 @@ import { settings } from '../base/settings.js';
 import { Chart } from '../charts/chart.js';
 import { clearWarnings, notify, parts, refresh, reveal, warn } from '../frame/frame.js';
 import { warnOfRetention } from '../frame/notices.js';
-import { askForTenant, isAboutTenant, takeLinkedTenant, withTenant } from '../frame/tenants.js';
+import { askForTenant, isAboutTenant, takeLinkedTenant } from '../frame/tenants.js';
 import { details } from '../lines/details.js';
 import { List } from '../lines/list.js';
 import { suggested } from '../lines/table.js';
@@ -144,6 +144,7 @@ export class Page {
     const stages = change.query === undefined ? this.state.stages : '';
     this.state = { ...this.state, live: false, baseline: '', line: '', stages, ...change };
     if (!isSearch(this.state.query)) this.state.stages = '';
+    if (!this.state.query.trim()) this.state.saved = '';
     const address = write(this.state);
     if (address !== location.pathname + location.search) history.pushState({ wider }, '', address);
     this.run({ span });
@@ -201,7 +202,7 @@ export class Page {
     const times = fixed(this.shownSpan());
     // Live mode has the newest line first, whatever the order is.
     const order = this.state.live ? '' : this.state.order;
-    return withTenant(location.origin + write({ ...this.state, live: false, refresh: '', order, ...times, ...change }));
+    return location.origin + write({ ...this.state, live: false, refresh: '', saved: '', order, ...times, ...change });
   }
 
   /** @param {import('../api/lines.js').Line} line */
@@ -271,8 +272,17 @@ export class Page {
     if (state.view === 'rules') return (await import('../alerts/rules.js')).rules(parts.rules, again, signal);
     if (state.view === 'refusals') return refusals(parts.usage, text, span, signal);
     if (state.view === 'usage') return (await import('../views/usage.js')).usage(parts.usage, state, span, go, signal);
-    if (!text)
-      return start(parts.start, span, { range: state, run: (query) => go({ query }), go, again, shown }, signal);
+    if (!text) {
+      // The times are fixed, or the search would find other lines than were counted a moment earlier.
+      const wider = state.to.startsWith('now') ? { from: state.from, to: state.to } : null;
+      const open = (/** @type {Partial<State>} */ change) => this.go({ ...change, ...fixed(span) }, { wider });
+      return start(
+        parts.start,
+        span,
+        { state, go, open, remember: (by) => this.remember({ by }), again, shown },
+        signal,
+      );
+    }
     const translating = this.translate(text, signal);
     this.translated = translating.catch(() => {});
     const logql = await translating;

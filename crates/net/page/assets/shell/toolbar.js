@@ -9,7 +9,7 @@ import { lineDownloads, metricDownloads } from '../lines/download.js';
 import { columnChooser } from '../lines/table.js';
 import { namesIn } from '../query/fields.js';
 import { recent } from '../query/recent.js';
-import { columnsOf, REFRESH_SECONDS } from '../query/state.js';
+import { columnsOf, presentRange, REFRESH_SECONDS } from '../query/state.js';
 import { isSearch } from '../query/words.js';
 import { describe, duration } from '../time/time.js';
 import { more } from '../views/more.js';
@@ -24,7 +24,9 @@ export function connectTools(page) {
   connectMenu(page);
   ignoreRepeats(buttons.alert);
   for (const button of [buttons.save, buttons.alert]) runTypedTextFirst(button, page);
-  popup(buttons.save, 'Save this search', () => [saveForm(page.sent(), page.state)]);
+  popup(buttons.save, 'Save this search', () => [
+    saveForm(page.sent(), page.state, (saved) => page.remember({ saved })),
+  ]);
   buttons.alert.addEventListener('click', async () => (await import('../alerts/alert.js')).alertOn(page.logql));
 }
 
@@ -35,10 +37,13 @@ function connectHeader(page) {
     () => page.state,
     (range) => (page.isEdited ? page.submit(range) : page.go(range)),
   );
-  more(buttons.more, () => page.run());
+  for (const button of [buttons.more, buttons.tenant]) more(button, () => page.run());
   popup(buttons.recent, 'History', (close) => recent((entry) => page.go({ ...entry, view: 'lines' }), close));
   buttons.run.addEventListener('click', () => page.submit());
-  buttons.home.addEventListener('click', () => page.go({ query: '', view: 'lines', columns: '', split: '' }));
+  // With a fixed range, the start page would miss new errors.
+  buttons.home.addEventListener('click', () =>
+    page.go({ query: '', view: 'lines', columns: '', split: '', ...presentRange(page.state, history.state?.wider) }),
+  );
   buttons.live.addEventListener('click', () => {
     if (!page.editor.value.trim()) page.editor.value = '*';
     page.submit({ view: 'lines', live: !page.state.live || page.isEdited });

@@ -1,6 +1,7 @@
 // The menu with browser settings, links to other pages and keyboard shortcuts.
 
 import { rulesLink } from '../alerts/ruler.js';
+import { pageAddress } from '../base/address.js';
 import { el } from '../base/dom.js';
 import { popup } from '../base/popup.js';
 import { choose, settings } from '../base/settings.js';
@@ -90,5 +91,5 @@ export function more(button, run) {
 }
 
 export function usageLink() {
-  return el('a', { href: '?view=usage&from=now-7d' }, 'Usage: who sends, stores and reads most');
+  return el('a', { href: pageAddress('view=usage&from=now-7d') }, 'Usage: who sends, stores and reads most');
 }

@@ -2,6 +2,7 @@
 // retention period. The server words the causes and remedies.
 
 import { ask, within } from '../api/api.js';
+import { pageAddress } from '../base/address.js';
 import { el, show, table } from '../base/dom.js';
 import { parts, quote } from '../base/logql.js';
 import { bytes, count, several } from '../base/numbers.js';
@@ -16,8 +17,8 @@ import { writeTime } from '../time/time.js';
 
 /** Returns a link to this view. @param {string} [query] */
 export function refusalsLink(query) {
-  const parameters = new URLSearchParams({ ...(query && { query }), view: 'refusals', from: 'now-2d' });
-  return el('a', { href: `?${parameters}` }, 'Refused and dropped lines');
+  const parameters = { ...(query && { query }), view: 'refusals', from: 'now-2d' };
+  return el('a', { href: pageAddress(parameters) }, 'Refused and dropped lines');
 }
 
 /** Returns true if a reason for an empty result comes from this record. @param {{ kind: string }} reason */

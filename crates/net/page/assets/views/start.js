@@ -25,15 +25,17 @@ const LOOK_MS = 2000;
 /** Number of a label's values that are listed. */
 const VALUES_MAX = 200;
 
+/** @typedef {import('../query/state.js').State} State */
 /** @typedef {import('../time/time.js').Span} Span */
 
 /**
  * @param {HTMLElement} root
  * @param {Span} span
  * @param {object} actions
- * @param {import('../time/time.js').Range} actions.range the time range as written
- * @param {(query: string) => void} actions.run
- * @param {(change: Partial<import('../query/state.js').State>) => void} actions.go
+ * @param {State} actions.state
+ * @param {(change: Partial<State>) => void} actions.go
+ * @param {(change: Partial<State>) => void} actions.open like `go`, for the very times that were counted
+ * @param {(label: string) => void} actions.remember keeps the label whose values are listed
  * @param {() => void} actions.again
  * @param {() => void} actions.shown
  * @param {AbortSignal} signal
@@ -43,17 +45,21 @@ export async function start(root, span, actions, signal) {
   reveal('start');
   const [labels, findings] = await Promise.all([labelNames(span, undefined, signal), lokiNotices(signal)]);
   const names = labels.filter((name) => !name.startsWith('__'));
-  const saved = savedSearches(actions.range, actions.go, signal);
+  const saved = savedSearches(actions.state, actions.go, signal);
   const alerts = alertsOverview(signal);
   if (!names.length) return nothing(root, span, [alerts, saved, ...findings], actions, signal);
-  const failing = names.includes('service_name') && failingServices(span, names, actions.go, signal);
+  const failing = names.includes('service_name') && failingServices(span, names, actions.open, signal);
   const order = ['service_name', 'app', 'namespace', 'job', 'host', 'env', 'container', 'level'];
   const rank = (/** @type {string} */ name) => (order.includes(name) ? order.indexOf(name) : order.length);
   names.sort((a, b) => rank(a) - rank(b) || a.localeCompare(b));
   const list = el('div', { class: 'volumes' });
-  const tabs = names.map((name) =>
-    el('button', { onclick: () => choose(name).catch(() => {}) }, name === 'service_name' ? 'Services' : name),
-  );
+  const tabs = names.map((name) => {
+    const onclick = () => {
+      actions.remember(name);
+      choose(name).catch(() => {});
+    };
+    return el('button', { onclick }, name === 'service_name' ? 'Services' : name);
+  });
 
   /** @param {string} name */
   async function choose(name) {
@@ -84,7 +90,7 @@ export async function start(root, span, actions, signal) {
         null,
         el(
           'button',
-          { onclick: () => actions.run(`{${name}=${quote(value)}}`) },
+          { onclick: () => actions.go({ query: `{${name}=${quote(value)}}` }) },
           bar,
           el('span', { class: 'name' }, value),
           el('span', { class: 'quiet' }, bytes(size)),
@@ -104,7 +110,7 @@ export async function start(root, span, actions, signal) {
     return found;
   }
 
-  const services = await choose(names[0]).catch((error) => {
+  const services = await choose(names.includes(actions.state.by) ? actions.state.by : names[0]).catch((error) => {
     // Without a tenant or a server, the page has its own remedies.
     if (signal.aborted || ![400, 429, 500, 504].includes(error.status)) throw error;
     return [];
@@ -113,7 +119,7 @@ export async function start(root, span, actions, signal) {
   const isNew = services.length === 1 && services[0].value === 'hello';
   const all = el(
     'button',
-    { class: 'main', onclick: () => actions.run(`{${names[0]}=~".+"}`) },
+    { class: 'main', onclick: () => actions.go({ query: `{${names[0]}=~".+"}` }) },
     'Show the newest lines of all',
   );
   show(

@@ -6,7 +6,7 @@ import { errorFilter } from '../base/levels.js';
 import { escaped, quote } from '../base/logql.js';
 import { count } from '../base/numbers.js';
 import { BARS, change, sparkline } from '../charts/trend.js';
-import { before, fixed } from '../time/time.js';
+import { before } from '../time/time.js';
 
 /** @typedef {import('../time/time.js').Span} Span */
 
@@ -16,11 +16,12 @@ const SERVICES_MAX = 8;
  * Returns the table, whose content follows.
  *
  * @param {Span} span @param {string[]} labels the names of all stream labels
- * @param {(change: Partial<import('../query/state.js').State>) => void} go @param {AbortSignal} signal
+ * @param {(change: Partial<import('../query/state.js').State>) => void} open @param {AbortSignal} signal
  */
-export function failingServices(span, labels, go, signal) {
+export function failingServices(span, labels, open, signal) {
   const root = el('div', { id: 'failing', class: 'totals' });
-  const errors = (/** @type {string} */ matcher) => `{service_name${matcher}} ${errorFilter(labels.includes('level'))}`;
+  const filter = errorFilter(labels.includes('level'));
+  const errors = (/** @type {string} */ matcher) => `{service_name${matcher}} ${filter}`;
   // The server takes the whole minutes of such a count from the index, and reads only its two edges.
   const rank = (/** @type {string} */ query, /** @type {Span} */ times) =>
     countLines(query, times, signal, 'service_name', SERVICES_MAX);
@@ -30,8 +31,7 @@ export function failingServices(span, labels, go, signal) {
     if (!top.length) return show(root, el('p', { class: 'quiet' }, 'No service has errors in this time range.'));
     const [changes, trends] = [top.map(() => el('span')), top.map(() => el('span'))];
     const rows = top.map(({ value: name, lines }, at) => {
-      // The times are fixed, or the search would find other lines a moment later.
-      const onclick = () => go({ query: errors(`=${quote(name)}`), ...fixed(span) });
+      const onclick = () => open({ query: `{service_name=${quote(name)}}`, stages: filter });
       return [el('button', { class: 'plain', onclick }, name), count(lines), changes[at], trends[at]];
     });
     show(root, el('h2', null, 'Services with errors'), table(['Service', 'Errors', 'Change', 'Over time'], rows));
