@@ -14,6 +14,7 @@ mod permits;
 use std::{
     any::Any,
     cell::{Cell, RefCell},
+    mem::DropGuard,
     rc::{Rc, Weak},
     sync::{
         Arc,
@@ -161,7 +162,7 @@ impl Workers {
     /// Runs `work` with a `permit`. Dropping the future cancels it.
     async fn start(self, permit: Permit, work: BoxedWork) -> JobResult {
         let cancelled = Arc::new(AtomicBool::new(false));
-        let _guard = CancelOnDrop(cancelled.clone());
+        let _cancel = DropGuard::new(cancelled.clone(), |cancelled| cancelled.store(true, Relaxed));
         let job = blocking_and_release(move || {
             let (permit, resumed_at) = (RefCell::new(Some(permit)), Cell::new(Instant::now()));
             let slice = Rc::new(TimeSlice { workers: self, cancelled, permit, resumed_at });
@@ -193,15 +194,6 @@ impl Workers {
             Some(time_slice) => time_slice.wait(wait),
             None => wait(),
         }
-    }
-}
-
-/// Cancels the work on drop.
-struct CancelOnDrop(Arc<AtomicBool>);
-
-impl Drop for CancelOnDrop {
-    fn drop(&mut self) {
-        self.0.store(true, Relaxed);
     }
 }
 

@@ -45,9 +45,3 @@ pub type Outgoing = fn(Request<()>) -> Result<Request<()>, Status>;
 
 /// A channel with an [`Outgoing`] interceptor.
 type OutgoingChannel = InterceptedService<PeerChannel, Outgoing>;
-
-// The interceptor signature requires tonic's large `Status`.
-#[allow(clippy::result_large_err)]
-fn unchanged(request: Request<()>) -> Result<Request<()>, Status> {
-    Ok(request)
-}

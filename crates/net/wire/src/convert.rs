@@ -1,7 +1,7 @@
 //! Conversions between messages and model types.
 
 use bytes::Bytes;
-use skald_model::{CommitVector, Labels, StreamRange, Writer, varint::Reader};
+use skald_model::{CommitVector, ErrorCode, Labels, StreamRange, Writer, varint::Reader};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{RpcError, pb};
@@ -40,6 +40,14 @@ impl TryFrom<&pb::StreamRange> for StreamRange {
     fn try_from(range: &pb::StreamRange) -> Result<Self, RpcError> {
         let to = if range.to.is_empty() { None } else { Some(labels_from_bytes(&range.to)?) };
         Ok(Self { from: labels_from_bytes(&range.from)?, to })
+    }
+}
+
+impl pb::TaskOutcome {
+    /// The outcome of a task that has failed with this HTTP `status`.
+    pub fn failed(status: u16, code: ErrorCode, message: impl Into<String>) -> Self {
+        let error = pb::TaskError { status: status.into(), message: message.into(), code: code.name().into() };
+        Self { outcome: Some(pb::task_outcome::Outcome::Error(error)), ..Self::default() }
     }
 }
 

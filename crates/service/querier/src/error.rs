@@ -7,7 +7,8 @@ use skald_logql::{ParseError, QueryError, StatusClass};
 use skald_segment::SegmentError;
 use skald_server::Cancelled;
 use skald_wire::{
-    RpcError, pb,
+    RpcError,
+    pb::{self, task_outcome::Outcome},
     task::{DecodeError, TooLarge},
 };
 
@@ -101,14 +102,18 @@ impl Failure {
         }
     }
 
-    /// Converts the failure to the error of a task's outcome.
-    pub(crate) fn into_task_error(self) -> pb::TaskError {
-        let (status, code, message) = match self {
-            Self::Final { status, code, message } => (status, code, message),
-            Self::Cancelled => (499, ErrorCode::Other, "the request was cancelled by the client".into()),
-            other => (500, ErrorCode::Other, other.to_string()),
-        };
-        pb::TaskError { status: status.into(), message, code: code.name().into() }
+    /// Converts the failure to the outcome of its task.
+    pub(crate) fn into_outcome(self) -> pb::TaskOutcome {
+        match self {
+            Self::TooLarge(size) => {
+                pb::TaskOutcome { outcome: Some(Outcome::Shards(size.into())), ..Default::default() }
+            }
+            Self::Final { status, code, message } => pb::TaskOutcome::failed(status, code, message),
+            Self::Cancelled => {
+                pb::TaskOutcome::failed(499, ErrorCode::Other, "the request was cancelled by the client")
+            }
+            other => pb::TaskOutcome::failed(500, ErrorCode::Other, other.to_string()),
+        }
     }
 }
 

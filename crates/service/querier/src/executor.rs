@@ -2,6 +2,7 @@
 
 use std::{
     collections::{HashMap, HashSet},
+    mem::DropGuard,
     sync::Arc,
 };
 
@@ -77,13 +78,7 @@ impl Executor {
             Ok((tenant, task)) => self.run_with_cost(&tenant, cost, |attempt| run_once(attempt, &task)).await,
             Err(error) => (Err(error.into()), cost.to_stats()),
         };
-        let done = result.unwrap_or_else(|failure| {
-            let outcome = match failure {
-                Failure::TooLarge(size) => Outcome::Shards(size.into()),
-                failure => Outcome::Error(failure.into_task_error()),
-            };
-            pb::TaskOutcome { outcome: Some(outcome), ..pb::TaskOutcome::default() }
-        });
+        let done = result.unwrap_or_else(Failure::into_outcome);
         pb::TaskOutcome { stats: Some(stats), semantics_version: skald_logql::SEMANTICS_VERSION, ..done }
     }
 
@@ -104,7 +99,7 @@ impl Executor {
     ) -> (Result<T, Failure>, pb::TaskStats) {
         let cost = Arc::new(cost);
         self.metrics.inflight.inc();
-        let _inflight = Inflight(&self.metrics);
+        let _inflight = DropGuard::new(&self.metrics.inflight, |gauge| _ = gauge.dec());
         let result = self.run_with_retries(tenant, task, &cost).await;
         let stats = cost.to_stats();
         self.metrics.observe(&cost, &stats);
@@ -252,12 +247,4 @@ async fn run_once(attempt: Arc<Attempt>, task: &Task) -> Result<pb::TaskOutcome,
     }?;
     let (basis, omissions) = (attempt.basis(), attempt.omissions());
     Ok(pb::TaskOutcome { outcome: Some(outcome), basis, omissions, ..pb::TaskOutcome::default() })
-}
-
-struct Inflight<'a>(&'a PrometheusMetrics);
-
-impl Drop for Inflight<'_> {
-    fn drop(&mut self) {
-        self.0.inflight.dec();
-    }
 }

@@ -3,12 +3,13 @@
 mod states;
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::HashMap,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use futures::{FutureExt, StreamExt, future::abortable, stream::FuturesUnordered};
+use skald_model::ErrorCode;
 use skald_pace::{Caller, Class};
 use skald_ring::Health;
 use skald_runtime::{restarting, spawn_roaming};
@@ -22,7 +23,7 @@ use tokio::{sync::mpsc, task::JoinHandle, time::MissedTickBehavior};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 
-use crate::{error::Failure, executor::Executor};
+use crate::executor::Executor;
 use states::{RunningTasks, SAMPLE_PERIOD};
 
 /// Returns the currently reachable schedulers with their addresses.
@@ -58,14 +59,8 @@ pub(crate) async fn run(executor: Arc<Executor>, schedulers: Schedulers, slots: 
             () = shutdown.cancelled() => break,
         }
         let current = schedulers();
-        let names: HashSet<&str> = current.iter().map(|(name, _)| name.as_str()).collect();
-        connections.retain(|name, (stop, _)| {
-            let stays = names.contains(name.as_str());
-            if !stays {
-                stop.cancel();
-            }
-            stays
-        });
+        let gone = connections.extract_if(|name, _| current.iter().all(|(other, _)| other != name));
+        gone.for_each(|(_, (stop, _))| stop.cancel());
         for (name, scheduler) in &current {
             connections.entry(name.clone()).or_insert_with(|| {
                 let stop = shutdown.child_token();
@@ -88,10 +83,7 @@ async fn connection(executor: Arc<Executor>, scheduler: Arc<dyn SchedulerApi>, s
         if let Err(error) = session(&executor, &scheduler, slots, &stop).await {
             tracing::debug!(%error, "query scheduler is not reachable");
         }
-        tokio::select! {
-            () = tokio::time::sleep(RECONNECT_PAUSE) => {}
-            () = stop.cancelled() => {}
-        }
+        stop.run_until_cancelled(tokio::time::sleep(RECONNECT_PAUSE)).await;
     }
 }
 
@@ -241,6 +233,5 @@ async fn deadline(executor: &Executor, timeout: Duration) -> pb::TaskOutcome {
 }
 
 fn failed(status: u16, message: &str) -> pb::TaskOutcome {
-    let error = Failure::new(status, message).into_task_error();
-    pb::TaskOutcome { outcome: Some(pb::task_outcome::Outcome::Error(error)), ..pb::TaskOutcome::default() }
+    pb::TaskOutcome::failed(status, ErrorCode::Other, message)
 }

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use skald_pace::{Class, FairQueue, Order};
-use skald_wire::pb;
+use skald_wire::{RpcError, pb};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// The lead in time that the queue remembers.
@@ -52,11 +52,6 @@ pub(crate) struct TaskQueue<T> {
     tasks_per_tenant_max: usize,
 }
 
-/// Error for a tenant whose queue is full. Contains the limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("too many outstanding requests: {0} parts of the tenant's queries wait already, which is the limit")]
-pub(crate) struct QueueFull(pub(crate) usize);
-
 impl<T> TaskQueue<T> {
     /// Creates an empty queue that allows `tasks_per_tenant_max` tasks per tenant, and as many for its rules.
     pub(crate) fn new(tasks_per_tenant_max: usize) -> Self {
@@ -68,11 +63,14 @@ impl<T> TaskQueue<T> {
     /// # Errors
     /// When the tenant's queue is full. One actor must not lock the others out, so those who hold less than half of the
     /// limit may fill the queue to twice the limit.
-    pub(crate) fn check_limit(&self, owner: &Owner) -> Result<(), QueueFull> {
+    pub(crate) fn check_limit(&self, owner: &Owner) -> Result<(), RpcError> {
         let max = self.tasks_per_tenant_max;
         let queued = self.count(owner.class, &owner.tenant);
-        let is_full = queued >= max && (queued / 2 >= max || 2 * self.tasks.count(&owner.path()) >= max);
-        if is_full { Err(QueueFull(max)) } else { Ok(()) }
+        if queued >= max && (queued / 2 >= max || 2 * self.tasks.count(&owner.path()) >= max) {
+            let cause = format!("{max} parts of the tenant's queries wait already, which is the limit");
+            return Err(RpcError::Exhausted(format!("too many outstanding requests: {cause}")));
+        }
+        Ok(())
     }
 
     /// Adds a task, whatever the limit.
@@ -111,8 +109,8 @@ impl<T> TaskQueue<T> {
     }
 
     /// Removes all tasks.
-    pub(crate) fn drain(&mut self) -> Vec<T> {
-        self.tasks.drain()
+    pub(crate) fn clear(&mut self) {
+        self.tasks.drain();
     }
 
     /// Number of queued tasks of `tenant`.

@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{mem::DropGuard, pin::pin, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use futures::StreamExt;
@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     metrics::Metrics,
     queriers::{Queriers, watch_tasks},
-    state::{MESSAGES_MAX, State},
+    state::{MESSAGES_MAX, State, stopping},
 };
 
 /// Interval between attempts to reject a query, while no querier works.
@@ -43,8 +43,6 @@ pub struct QuerySchedulerParts<'a> {
 /// A running scheduler.
 pub struct QueryScheduler {
     state: Arc<Mutex<State>>,
-    /// Notified whenever a task leaves the scheduler, so that shutdown can wait for the last one.
-    task_ended: Arc<Notify>,
     stopped: CancellationToken,
 }
 
@@ -56,7 +54,7 @@ impl QueryScheduler {
             let outliers = Outliers::new(Queriers(state.clone()), metrics.ejected.clone());
             Mutex::new(State::new(parts.max_outstanding_requests_per_tenant, outliers, metrics))
         });
-        Arc::new(Self { state, task_ended: Arc::new(Notify::new()), stopped: CancellationToken::new() })
+        Arc::new(Self { state, stopped: CancellationToken::new() })
     }
 
     /// See [`Outliers::ejected`].
@@ -66,17 +64,8 @@ impl QueryScheduler {
 
     /// Rejects new tasks, waits up to `timeout` for the accepted ones, then ends all streams.
     pub async fn shutdown(&self, timeout: Duration) {
-        self.state.lock().close();
-        let drained = async {
-            loop {
-                let task_ended = self.task_ended.notified();
-                if self.state.lock().is_idle() {
-                    return;
-                }
-                task_ended.await;
-            }
-        };
-        if tokio::time::timeout(timeout, drained).await.is_err() {
+        let accepted = self.state.lock().close();
+        if tokio::time::timeout(timeout, accepted.wait()).await.is_err() {
             tracing::warn!(
                 "the query scheduler is shutting down with unfinished tasks; their queries fail unless the query \
                  frontend's retry succeeds"
@@ -96,20 +85,6 @@ impl QueryScheduler {
     }
 }
 
-/// Guard that removes a task when its caller stops waiting for any reason.
-struct CancelGuard {
-    state: Arc<Mutex<State>>,
-    task_ended: Arc<Notify>,
-    number: u64,
-}
-
-impl Drop for CancelGuard {
-    fn drop(&mut self) {
-        self.state.lock().withdraw(self.number, Err(RpcError::Cancelled), Instant::now());
-        self.task_ended.notify_waiters();
-    }
-}
-
 #[async_trait]
 impl SchedulerApi for QueryScheduler {
     async fn execute(&self, request: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError> {
@@ -117,14 +92,17 @@ impl SchedulerApi for QueryScheduler {
         let timeout_ms = request.timeout_ms;
         let refuse_after_ms = request.ticket.as_ref().and_then(|ticket| ticket.refuse_after_ms);
         let number = self.state.lock().add(request, response, Instant::now())?;
-        let _guard = CancelGuard { state: self.state.clone(), task_ended: self.task_ended.clone(), number };
+        // The task goes when its caller stops waiting for any reason.
+        let _cancel = DropGuard::new(number, |number| {
+            self.state.lock().withdraw(number, Err(RpcError::Cancelled), Instant::now());
+        });
         let outcome = async {
             let response = tokio::select! {
                 biased;
                 response = &mut outcome => response,
                 () = self.decide_after(number, refuse_after_ms) => outcome.await,
             };
-            response.unwrap_or_else(|_| Err(RpcError::Unavailable("the query scheduler is stopping".into())))
+            response.unwrap_or_else(|_| Err(stopping()))
         };
         if timeout_ms == 0 {
             return outcome.await;
@@ -140,7 +118,7 @@ impl SchedulerApi for QueryScheduler {
         let (sender, receiver) = mpsc::channel(MESSAGES_MAX);
         let task_started = Arc::new(Notify::new());
         let worker = self.state.lock().connect(sender.clone(), task_started.clone())?;
-        let (state, task_ended, stopped) = (self.state.clone(), self.task_ended.clone(), self.stopped.clone());
+        let (state, stopped) = (self.state.clone(), self.stopped.clone());
         // Runs until either of the querier's streams ends or the scheduler stops, then removes the querier.
         tokio::spawn(spawn_roaming(async move {
             let mut watching = pin!(watch_tasks(&state, worker, &task_started));
@@ -161,7 +139,6 @@ impl SchedulerApi for QueryScheduler {
                 }
             }
             state.lock().disconnect(worker, Instant::now());
-            task_ended.notify_waiters();
         }));
         Ok(ReceiverStream::new(receiver).map(Ok).boxed())
     }

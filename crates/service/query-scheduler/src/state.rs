@@ -13,15 +13,18 @@ mod tests;
 use std::{
     collections::{BTreeMap, HashMap},
     sync::Arc,
-    time::Duration,
 };
 
 use skald_outliers::{Outliers, probe};
-use skald_wire::{RpcError, pb};
+use skald_wire::{
+    RpcError,
+    pb::{self, scheduler_message::Message},
+};
 use tokio::{
     sync::{Notify, mpsc, oneshot},
     time::Instant,
 };
+use tokio_util::task::{TaskTracker, task_tracker::TaskTrackerToken};
 
 use crate::{
     capacity::{AdmittedTask, Capacity, SLOTS_MAX},
@@ -47,9 +50,9 @@ struct Task {
     query: QueryId,
     response: oneshot::Sender<Response>,
     queued_at: Instant,
-    deadline: Option<Instant>,
     /// Number of queriers that disconnected while running it.
     lost: u32,
+    _accepted: TaskTrackerToken,
 }
 
 /// A task at a querier.
@@ -74,6 +77,15 @@ impl Worker {
     fn is_serving(&self) -> bool {
         self.capacity.slots() > 0 && !self.messages.is_closed()
     }
+
+    /// Returns false if the querier is stuck or dead.
+    fn send(&self, message: Message) -> bool {
+        self.messages.try_send(pb::SchedulerMessage { message: Some(message) }).is_ok()
+    }
+}
+
+pub(crate) fn stopping() -> RpcError {
+    RpcError::Unavailable("the query scheduler is stopping".into())
 }
 
 /// Charges the CPU time that `task` has used since its last report to its owners and to its query.
@@ -98,7 +110,8 @@ pub(crate) struct State {
     outliers: Outliers,
     /// Tasks and queriers share one sequence of numbers.
     last_number: u64,
-    closing: bool,
+    /// Counts the tasks, wherever they are. It is closed once the scheduler stops.
+    accepted: TaskTracker,
     metrics: Metrics,
 }
 
@@ -112,7 +125,7 @@ impl State {
             workers: BTreeMap::new(),
             outliers,
             last_number: 0,
-            closing: false,
+            accepted: TaskTracker::new(),
             metrics,
         }
     }
@@ -128,15 +141,14 @@ impl State {
         response: oneshot::Sender<Response>,
         now: Instant,
     ) -> Result<u64, RpcError> {
-        if self.closing {
-            return Err(RpcError::Unavailable("the query scheduler is stopping".into()));
+        if self.accepted.is_closed() {
+            return Err(stopping());
         }
         let owner = Owner::of(&request);
         if let Err(full) = self.queue.check_limit(&owner) {
             self.metrics.discarded.get_or_create(&user(&request.tenant)).inc();
-            return Err(RpcError::Exhausted(full.to_string()));
+            return Err(full);
         }
-        let deadline = (request.timeout_ms > 0).then(|| now + Duration::from_millis(request.timeout_ms));
         self.last_number += 1;
         let number = self.last_number;
         let id = QueryId::of(&request, &owner);
@@ -147,7 +159,8 @@ impl State {
         if request.ticket.is_some_and(|ticket| ticket.has_begun) && query.phase != Phase::Admitted {
             (query.phase, is_paused) = (Phase::Exempt, false);
         }
-        self.enqueue(number, Task { request, owner, query: id, response, queued_at: now, deadline, lost: 0 });
+        let _accepted = self.accepted.token();
+        self.enqueue(number, Task { request, owner, query: id, response, queued_at: now, lost: 0, _accepted });
         if !is_paused {
             self.dispatch(now);
         }
@@ -175,8 +188,8 @@ impl State {
         messages: mpsc::Sender<pb::SchedulerMessage>,
         task_started: Arc<Notify>,
     ) -> Result<u64, RpcError> {
-        if self.closing {
-            return Err(RpcError::Unavailable("the query scheduler is stopping".into()));
+        if self.accepted.is_closed() {
+            return Err(stopping());
         }
         self.last_number += 1;
         let capacity = Capacity::default();
@@ -242,13 +255,13 @@ impl State {
     pub(crate) fn disconnect(&mut self, worker: u64, now: Instant) {
         let Some(removed) = self.workers.remove(&worker) else { return };
         self.metrics.queriers.set(self.workers.len() as i64);
-        if removed.capacity.slots() > 0 && !self.closing {
+        if removed.capacity.slots() > 0 && !self.accepted.is_closed() {
             self.outliers.eject(&removed.name, "its connection broke");
         }
         for number in removed.capacity.tasks.into_keys() {
             let Some(mut task) = self.take_running(worker, number) else { continue };
             task.lost += 1;
-            if task.lost >= ATTEMPTS_MAX || self.closing {
+            if task.lost >= ATTEMPTS_MAX || self.accepted.is_closed() {
                 let tenant = &task.request.tenant;
                 tracing::warn!(
                     querier = %removed.name, %tenant, queriers = task.lost,
@@ -264,26 +277,17 @@ impl State {
         self.dispatch(now);
     }
 
-    /// Rejects new tasks and queriers from now on.
-    pub(crate) fn close(&mut self) {
-        self.closing = true;
+    /// Rejects new tasks and queriers from now on. Returns the tracker of the remaining tasks.
+    pub(crate) fn close(&self) -> TaskTracker {
+        self.accepted.close();
+        self.accepted.clone()
     }
 
-    /// Returns whether no task is queued or running.
-    pub(crate) fn is_idle(&self) -> bool {
-        self.queue.len() == 0 && self.retries.is_empty() && self.running.is_empty()
-    }
-
-    /// Fails all remaining tasks and ends every querier's stream.
+    /// Drops all remaining tasks, which fails their callers, and ends every querier's stream.
     pub(crate) fn abandon(&mut self) {
-        let stopping = || Err(RpcError::Unavailable("the query scheduler is stopping".into()));
-        let retries = std::mem::take(&mut self.retries).into_values();
-        for task in self.queue.drain().into_iter().chain(retries) {
-            let _ = task.response.send(stopping());
-        }
-        for (_, running) in self.running.drain() {
-            let _ = running.task.response.send(stopping());
-        }
+        self.queue.clear();
+        self.retries.clear();
+        self.running.clear();
         self.workers.clear();
         self.metrics.queriers.set(0);
         self.metrics.inflight.set(0);
@@ -337,10 +341,8 @@ impl State {
     }
 
     fn send_cancel(&self, worker: u64, number: u64) {
-        let Some(worker) = self.workers.get(&worker) else { return };
-        let cancel = pb::scheduler_message::Message::Cancel(pb::TaskCancel { id: number });
-        // A full or closed channel means that the querier is stuck or dead. Its disconnect frees all slots.
-        let _ = worker.messages.try_send(pb::SchedulerMessage { message: Some(cancel) });
+        // If this fails, the querier's disconnect frees all slots.
+        self.workers[&worker].send(Message::Cancel(pb::TaskCancel { id: number }));
     }
 
     fn update_gauges(&self, tenant: &str) {

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use futures::StreamExt;
 use tonic::{Request, Response, Status, transport::Channel};
 
-use super::{Outgoing, OutgoingChannel, PeerChannel, RpcStream, unchanged};
+use super::{Outgoing, OutgoingChannel, PeerChannel, RpcStream};
 use crate::{
     MESSAGE_BYTES_MAX, RpcError,
     compressed_rows::unpack_rows,
@@ -52,7 +52,7 @@ pub struct IngesterGrpc(ingester_client::IngesterClient<OutgoingChannel>);
 impl IngesterGrpc {
     /// Creates a client of whichever process has the address, without an interceptor.
     pub fn new(channel: Channel) -> Self {
-        Self::with_outgoing(PeerChannel::to_anyone(channel), unchanged)
+        Self::with_outgoing(PeerChannel::to_anyone(channel), Ok)
     }
 
     /// Creates a client that passes every call through `outgoing`.

@@ -8,7 +8,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use futures::{Stream, StreamExt, TryStreamExt};
+use futures::{Stream, StreamExt, TryStreamExt, stream::BoxStream};
 use parking_lot::Mutex;
 use prost::Message;
 use skald_memory::Memory;
@@ -23,7 +23,6 @@ use tower::{Service, util::MapRequestLayer};
 use super::{
     Outgoing, OutgoingChannel, PeerChannel, RpcStream,
     channel::for_tenant,
-    unchanged,
     worker_messages::{RunningTasks, WAITING_MAX, WorkerMessages},
 };
 use crate::{
@@ -49,7 +48,7 @@ pub struct SchedulerGrpc(query_scheduler_client::QuerySchedulerClient<OutgoingCh
 impl SchedulerGrpc {
     /// Creates a client of whichever process has the address, without an interceptor.
     pub fn new(channel: Channel) -> Self {
-        Self::with_outgoing(PeerChannel::to_anyone(channel), unchanged)
+        Self::with_outgoing(PeerChannel::to_anyone(channel), Ok)
     }
 
     /// Creates a client that passes every call through `outgoing`.
@@ -67,8 +66,7 @@ impl SchedulerApi for SchedulerGrpc {
     }
 
     async fn work(&self, messages: RpcStream<pb::WorkerMessage>) -> Result<RpcStream<pb::SchedulerMessage>, RpcError> {
-        let incoming = self.0.clone().work(UntilFailure(messages)).await?.into_inner();
-        Ok(incoming.map(|m| m.map_err(RpcError::from)).boxed())
+        Ok(self.0.clone().work(UntilFailure(messages)).await?.into_inner().err_into().boxed())
     }
 }
 
@@ -93,8 +91,7 @@ fn within_limit(mut message: pb::WorkerMessage) -> pb::WorkerMessage {
         let megabytes = MESSAGE_BYTES_MAX >> 20;
         let message =
             format!("a part of the result has more than {megabytes} MiB; ask for fewer series, steps or lines");
-        let error = pb::TaskError { status: 400, message, code: ErrorCode::MemoryLimit.name().to_owned() };
-        result.outcome = Some(pb::task_outcome::Outcome::Error(error));
+        result.outcome = pb::TaskOutcome::failed(400, ErrorCode::MemoryLimit, message).outcome;
     }
     message
 }
@@ -133,7 +130,7 @@ struct Adapter {
 
 #[async_trait]
 impl query_scheduler_server::QueryScheduler for Adapter {
-    type WorkStream = Pin<Box<dyn Stream<Item = Result<pb::SchedulerMessage, Status>> + Send>>;
+    type WorkStream = BoxStream<'static, Result<pb::SchedulerMessage, Status>>;
 
     async fn execute(&self, request: Request<pb::ExecuteRequest>) -> Result<Response<pb::TaskOutcome>, Status> {
         Ok(Response::new(self.api.execute(request.into_inner()).await?))

@@ -165,8 +165,7 @@ fn failed(id: u64, length: usize, shortage: &Shortage) -> pb::WorkerMessage {
         Shortage::Full { .. } | Shortage::Largest { .. } => (429, ErrorCode::Other),
     };
     let message = format!("the query scheduler cannot take a result of {}MB: {shortage}", length.div_ceil(1 << 20));
-    let error = pb::task_outcome::Outcome::Error(pb::TaskError { status, message, code: code.name().to_owned() });
-    let outcome = Some(pb::TaskOutcome { outcome: Some(error), ..Default::default() });
+    let outcome = Some(pb::TaskOutcome::failed(status, code, message));
     pb::WorkerMessage { message: Some(worker_message::Message::Done(pb::TaskDone { id, outcome, cpu_ns: 0 })) }
 }
 

@@ -59,8 +59,6 @@ impl RunningTasks {
 
     /// Aborts a task unless it has ended, and returns its CPU time.
     pub(super) fn remove(&mut self, id: u64) -> Option<u64> {
-        self.reported.waiting.retain(|&other| other != id);
-        self.reported.long.retain(|&other| other != id);
         let task = self.tasks.remove(&id)?;
         task.handle.abort();
         self.workers.set_paused(&task.jobs, false);

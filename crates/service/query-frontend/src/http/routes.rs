@@ -1,6 +1,7 @@
 //! HTTP handling of the read API: methods, headers, bodies and statuses. The content is in [`super::endpoints`].
 
 use std::{
+    mem::DropGuard,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -139,9 +140,9 @@ async fn serve(
         Err(error) => return rejection(error).into_response(),
     };
     // Counts the request as cancelled if this future is dropped before it has a result.
-    let mut cancel_guard = CancelGuard { shared: shared.clone(), armed: true };
+    let cancelled = DropGuard::new(&shared.engine.dispatcher.metrics.cancelled, |counter| _ = counter.inc());
     let result = serve_inner(&shared, scope, endpoint, optimizations, request).await;
-    cancel_guard.armed = false;
+    DropGuard::dismiss(cancelled);
     let mut response = result.unwrap_or_else(|error| rejection(error).into_response());
     if optimizations.are_off() {
         response.headers_mut().insert(NO_OPTIMIZATIONS, HeaderValue::from_static("true"));
@@ -290,20 +291,6 @@ impl Drop for Active {
     fn drop(&mut self) {
         for source in self.scope.sources() {
             self.shared.engine.dispatcher.metrics.ended(&source.tenant, &source.bytes_read);
-        }
-    }
-}
-
-/// Guard that counts a request whose future is dropped, which is how a client's disconnect shows.
-struct CancelGuard {
-    shared: Arc<RouteState>,
-    armed: bool,
-}
-
-impl Drop for CancelGuard {
-    fn drop(&mut self) {
-        if self.armed {
-            self.shared.engine.dispatcher.metrics.cancelled.inc();
         }
     }
 }

@@ -1,7 +1,9 @@
 //! Sends queued tasks to the queriers that have [capacity](crate::capacity) for them.
 
+use std::time::Duration;
+
 use skald_pace::Order;
-use skald_wire::pb;
+use skald_wire::pb::{self, scheduler_message::Message};
 use tokio::time::Instant;
 
 use super::{Running, State, Task, Worker};
@@ -43,17 +45,14 @@ impl State {
 
     /// Tells each querier which of its tasks belong to paused queries, if that has changed.
     fn send_pauses(&mut self) {
-        for Worker { capacity, messages, .. } in self.workers.values_mut() {
+        for worker in self.workers.values_mut() {
             // A querier without slots is leaving, and waits for its tasks to end.
-            let may_pause = capacity.slots() > 0;
+            let may_pause = worker.capacity.slots() > 0;
             let is_paused = |id| may_pause && self.queries.get(id).is_some_and(|query| query.running_max == 0);
-            let paused = capacity.tasks.iter().filter(|(_, task)| is_paused(&task.query));
+            let paused = worker.capacity.tasks.iter().filter(|(_, task)| is_paused(&task.query));
             let ids: Vec<u64> = paused.map(|(&number, _)| number).collect();
-            if ids != capacity.paused {
-                let message = pb::scheduler_message::Message::Paused(pb::PausedTasks { ids: ids.clone() });
-                if messages.try_send(pb::SchedulerMessage { message: Some(message) }).is_ok() {
-                    capacity.paused = ids;
-                }
+            if ids != worker.capacity.paused && worker.send(Message::Paused(pb::PausedTasks { ids: ids.clone() })) {
+                worker.capacity.paused = ids;
             }
         }
     }
@@ -110,17 +109,16 @@ impl State {
         choose(candidates.collect(), avoided, remove_ejected, affinity)
     }
 
-    fn start(&mut self, id: u64, permit: Permit, number: u64, mut task: Task, now: Instant) {
+    fn start(&mut self, id: u64, permit: Permit, number: u64, task: Task, now: Instant) {
         let waited = now.saturating_duration_since(task.queued_at);
-        if let Some(deadline) = task.deadline {
-            let left = deadline.saturating_duration_since(now);
-            task.request.timeout_ms = (left.as_millis() as u64).max(1);
+        let mut request = task.request.clone();
+        if request.timeout_ms > 0 {
+            let left = Duration::from_millis(request.timeout_ms).saturating_sub(waited);
+            request.timeout_ms = (left.as_millis() as u64).max(1);
         }
-        let start =
-            pb::TaskStart { id: number, request: Some(task.request.clone()), queued_ns: waited.as_nanos() as u64 };
-        let message = pb::SchedulerMessage { message: Some(pb::scheduler_message::Message::Start(start)) };
+        let start = pb::TaskStart { id: number, request: Some(request), queued_ns: waited.as_nanos() as u64 };
         let worker = self.workers.get_mut(&id).expect("the worker was selected from this map");
-        if worker.messages.try_send(message).is_ok() {
+        if worker.send(Message::Start(start)) {
             worker.capacity.admit(number, task.owner.clone(), task.query, permit);
             worker.task_started.notify_one();
             self.metrics.queue_seconds.observe(waited.as_secs_f64());

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use skald_outliers::{SLOW_CALL, probe};
-use skald_wire::pb;
+use skald_wire::pb::{self, scheduler_message::Message};
 use tokio::{sync::oneshot, time::Instant};
 
 use super::State;
@@ -32,8 +32,9 @@ impl State {
         let worker = self.workers.values_mut().rfind(|worker| worker.name == name && worker.is_serving())?;
         self.last_number += 1;
         let start = pb::TaskStart { id: self.last_number, request: Some(probe::task()), queued_ns: 0 };
-        let message = pb::SchedulerMessage { message: Some(pb::scheduler_message::Message::Start(start)) };
-        worker.messages.try_send(message).ok()?;
+        if !worker.send(Message::Start(start)) {
+            return None;
+        }
         let (sender, outcome) = oneshot::channel();
         worker.probe = Some((self.last_number, sender));
         Some(outcome)

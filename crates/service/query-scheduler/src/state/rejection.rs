@@ -34,10 +34,8 @@ impl State {
             }
         }
         if query.phase == Phase::Rejected {
-            let error =
-                pb::TaskError { status: 429, message: OVERLOADED.into(), code: ErrorCode::Overloaded.name().into() };
-            let outcome = Some(pb::task_outcome::Outcome::Error(error));
-            self.withdraw(number, Ok(pb::TaskOutcome { outcome, slots: self.slots(), ..Default::default() }), now);
+            let outcome = pb::TaskOutcome::failed(429, ErrorCode::Overloaded, OVERLOADED);
+            self.withdraw(number, Ok(pb::TaskOutcome { slots: self.slots(), ..outcome }), now);
         }
         true
     }

@@ -2,7 +2,6 @@
 
 mod overload;
 
-use pb::scheduler_message::Message;
 use prometheus_client::registry::Registry;
 
 use super::*;

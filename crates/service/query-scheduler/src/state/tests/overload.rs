@@ -1,6 +1,6 @@
 //! Whole queries in a model of frontends and of one querier, which has the default four slots. Times are milliseconds.
 
-use std::assert_matches;
+use std::{assert_matches, time::Duration};
 
 use pb::task_outcome::Outcome;
 
