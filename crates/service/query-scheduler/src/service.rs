@@ -135,7 +135,7 @@ impl SchedulerApi for QueryScheduler {
                     Some(pb::worker_message::Message::Ready(ready)) => state.lock().ready(worker, ready, now),
                     Some(pb::worker_message::Message::Done(done)) => state.lock().done(worker, done, now),
                     Some(pb::worker_message::Message::States(states)) => state.lock().update(worker, &states, now),
-                    None => {}
+                    None => state.lock().pass_probe(worker),
                 }
             }
             state.lock().disconnect(worker, Instant::now());

@@ -18,9 +18,13 @@ struct Relay(Mutex<Option<RpcStream<pb::WorkerMessage>>>);
 #[async_trait::async_trait]
 impl SchedulerApi for Relay {
     async fn execute(&self, _: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError> {
-        let message = self.0.lock().await.as_mut().unwrap().next().await.unwrap()?;
-        let Some(Done(done)) = message.message else { panic!("{message:?}") };
-        Ok(done.outcome.unwrap())
+        let mut messages = self.0.lock().await;
+        loop {
+            match messages.as_mut().unwrap().next().await.unwrap()?.message {
+                Some(Done(done)) => return Ok(done.outcome.unwrap()),
+                busy_notice => assert_eq!(busy_notice, None),
+            }
+        }
     }
 
     async fn work(&self, messages: RpcStream<pb::WorkerMessage>) -> Result<RpcStream<pb::SchedulerMessage>, RpcError> {

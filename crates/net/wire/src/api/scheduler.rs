@@ -37,7 +37,7 @@ pub trait SchedulerApi: Send + Sync + 'static {
     /// did not run to completion. Dropping the future cancels the task.
     async fn execute(&self, request: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError>;
     /// Connects a querier, which sends its capacity and outcomes and receives tasks and cancellations. If either stream
-    /// ends, its running tasks go to another querier.
+    /// ends, its running tasks go to another querier. An empty message says that results hold up the querier's stream.
     async fn work(&self, messages: RpcStream<pb::WorkerMessage>) -> Result<RpcStream<pb::SchedulerMessage>, RpcError>;
 }
 
@@ -140,8 +140,8 @@ impl query_scheduler_server::QueryScheduler for Adapter {
         let body = request.extensions().get::<WorkBody>().map(|body| std::mem::take(&mut *body.0.lock()));
         let memory = request.extensions().get::<Memory>().cloned().unwrap_or_else(Memory::unlimited);
         let tasks = RunningTasks::default();
-        let messages = WorkerMessages::new(body.unwrap_or_default(), memory, tasks.clone(), self.waiting.clone());
-        let stream = self.api.work(messages.into_stream()).await?.inspect_ok(move |message| tasks.note(message));
+        let messages = WorkerMessages::stream(body.unwrap_or_default(), memory, tasks.clone(), self.waiting.clone());
+        let stream = self.api.work(messages).await?.inspect_ok(move |message| tasks.note(message));
         Ok(Response::new(stream.map(|m| m.map_err(Status::from)).boxed()))
     }
 }

@@ -2,12 +2,16 @@
 //!
 //! The results of all tenants share the querier's stream. A result without memory waits briefly. After that it is skipped,
 //! and the scheduler sees an error of that one task. The stream goes on, so the querier is not taken for dead.
+//!
+//! The answer to a probe queues behind the results. So the reader adds an empty message, a *busy notice*, whenever results
+//! hold up the stream through no fault of the querier: they arrive in bulk, or wait for the scheduler's memory.
 
-use std::{collections::HashMap, io, sync::Arc, time::Duration};
+use std::{collections::HashMap, future::ready, io, pin::pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::{
     AsyncBufReadExt, AsyncReadExt, StreamExt, TryStreamExt,
+    channel::mpsc,
     stream::{self, BoxStream, IntoAsyncRead},
 };
 use http_body_util::BodyExt;
@@ -33,8 +37,13 @@ const UNRESERVED_BYTES: usize = 16 << 10;
 /// A result is in memory twice while it is encoded for the frontend.
 const COPIES: u64 = 2;
 
-/// Time for which a result waits for memory, and holds up the results behind it. A probe may take five seconds.
+/// Time for which a result waits for memory, and holds up the results behind it.
 const WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// The time of waiting, and the bytes, between busy notices. A probe needs three notices within a second, so a link that
+/// loses packets and carries less than 12 MiB a second still fails its probes.
+const NOTICE_INTERVAL: Duration = Duration::from_millis(250);
+const NOTICE_BYTES: usize = 4 << 20;
 
 /// Time after a wait in vain in which the querier's results do not wait, or a lasting shortage would block the stream.
 const WAIT_BACKOFF: Duration = Duration::from_secs(10);
@@ -65,6 +74,7 @@ pub(super) struct WorkerMessages {
     tasks: RunningTasks,
     waiting: Arc<Semaphore>,
     may_wait_from: Instant,
+    busy: mpsc::Sender<()>,
 }
 
 /// A message, which stays reserved for as long as a decoded result refers to it.
@@ -77,13 +87,26 @@ impl AsRef<[u8]> for Reserved {
 }
 
 impl WorkerMessages {
-    pub(super) fn new(body: Body, memory: Memory, tasks: RunningTasks, waiting: Arc<Semaphore>) -> Self {
-        let body = body.into_data_stream().map_err(io::Error::other).boxed().into_async_read();
-        Self { body, memory, tasks, waiting, may_wait_from: Instant::now() }
-    }
-
-    pub(super) fn into_stream(self) -> RpcStream<pb::WorkerMessage> {
-        let messages = stream::try_unfold(self, |mut this| async move {
+    /// Returns the messages of `body`, and busy notices.
+    pub(super) fn stream(
+        body: Body,
+        memory: Memory,
+        tasks: RunningTasks,
+        waiting: Arc<Semaphore>,
+    ) -> RpcStream<pb::WorkerMessage> {
+        let (busy, notices) = mpsc::channel(0);
+        let (mut received, mut in_bulk) = (0, busy.clone());
+        let body = body.into_data_stream().inspect_ok(move |data| {
+            received += data.len();
+            if received >= NOTICE_BYTES {
+                received = 0;
+                // A full channel has a notice already.
+                let _ = in_bulk.try_send(());
+            }
+        });
+        let body = body.map_err(io::Error::other).boxed().into_async_read();
+        let reader = Self { body, memory, tasks, waiting, may_wait_from: Instant::now(), busy };
+        let messages = stream::try_unfold(reader, |mut this| async move {
             if this.body.fill_buf().await?.is_empty() {
                 return Ok(None);
             }
@@ -93,6 +116,9 @@ impl WorkerMessages {
             }
             Ok(Some((message, this)))
         });
+        // A kind of message that this release does not know decodes as empty too.
+        let messages = messages.try_filter(|message| ready(message.message.is_some()));
+        let messages = stream::select(messages, notices.map(|()| Ok(pb::WorkerMessage::default())));
         Box::pin(messages.map_err(|error: io::Error| {
             tracing::info!(%error, "cannot read from a querier; its tasks go to other queriers");
             RpcError::Unavailable(error.to_string())
@@ -139,8 +165,12 @@ impl WorkerMessages {
             && Instant::now() >= self.may_wait_from
             && let Ok(_permit) = self.waiting.try_acquire()
         {
-            if timeout(WAIT_MAX, share.wait_for(bytes)).await.is_ok() {
-                return Ok(());
+            let (mut room, deadline) = (pin!(share.wait_for(bytes)), Instant::now() + WAIT_MAX);
+            while Instant::now() < deadline {
+                let _ = self.busy.try_send(());
+                if timeout(NOTICE_INTERVAL, &mut room).await.is_ok() {
+                    return Ok(());
+                }
             }
             self.may_wait_from = Instant::now() + WAIT_BACKOFF;
         }
@@ -171,6 +201,7 @@ fn failed(id: u64, length: usize, shortage: &Shortage) -> pb::WorkerMessage {
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt;
     use http_body::Frame;
     use http_body_util::StreamBody;
     use pb::task_outcome::Outcome;
@@ -204,13 +235,15 @@ mod tests {
             .chunks(frame_bytes)
             .map(|data| Ok::<_, io::Error>(Frame::data(Bytes::copy_from_slice(data))))
             .collect();
-        let body = Body::new(StreamBody::new(stream::iter(frames)));
-        WorkerMessages::new(body, memory.clone(), tasks, Arc::new(Semaphore::new(WAITING_MAX))).into_stream()
+        // As from a network, the frames are not all there at once.
+        let frames = stream::iter(frames).then(|frame| tokio::task::yield_now().map(|()| frame));
+        let body = Body::new(StreamBody::new(frames));
+        WorkerMessages::stream(body, memory.clone(), tasks, Arc::new(Semaphore::new(WAITING_MAX)))
     }
 
     /// Returns the ID of the next task, and its lines or its status.
     async fn next(messages: &mut RpcStream<pb::WorkerMessage>) -> (u64, Result<Bytes, u32>) {
-        let message = messages.next().await.unwrap().unwrap().message;
+        let message = messages.filter_map(|message| ready(message.unwrap().message)).next().await;
         let Some(worker_message::Message::Done(done)) = message else { panic!("{message:?}") };
         match done.outcome.unwrap().outcome.unwrap() {
             Outcome::Log(lines) => (done.id, Ok(lines.entries)),
@@ -261,12 +294,33 @@ mod tests {
         assert_eq!(began.elapsed(), WAIT_MAX);
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn a_wait_for_memory_sends_busy_notices_throughout() {
+        let memory = memory();
+        let [mut first, second] = [1, 2].map(|id| querier(&memory, &[(id, "a", 3 * MIB)], MIB));
+        let (_held, began) = (next(&mut first).await, Instant::now());
+        let times = second.map(|message| (message.unwrap().message.is_none(), began.elapsed()));
+        let expect = (0..8).map(|notice| (true, NOTICE_INTERVAL * notice)).chain([(false, WAIT_MAX)]);
+        assert_eq!(times.collect::<Vec<_>>().await, expect.collect::<Vec<_>>());
+    }
+
+    #[tokio::test]
+    async fn only_results_in_bulk_send_busy_notices() {
+        // One result, and many results, with the same bytes.
+        for (count, bytes, expect) in [(1, 3 * MIB, 0), (15, MIB / 5, 0), (1, 13 * MIB, 3), (65, MIB / 5, 3)] {
+            let results: Vec<_> = (1..=count).map(|id| (id, "a", bytes)).collect();
+            let messages = querier(&Memory::unlimited(), &results, 64 << 10);
+            let notices = messages.filter(|message| ready(message.as_ref().unwrap().message.is_none()));
+            assert_eq!(notices.count().await, expect, "{count} results of {bytes} bytes");
+        }
+    }
+
     #[tokio::test]
     async fn a_malformed_stream_ends_with_an_error() {
         for body in [&b"\0\0"[..], b"\0\0\0\0\x09abc", b"\x01\0\0\0\0", b"\0\xff\xff\xff\xff", b"\0\0\0\0\x01\xff"] {
             let (whole, waiting) =
                 (Body::new(http_body_util::Full::new(Bytes::from_static(body))), Arc::new(Semaphore::new(0)));
-            let mut messages = WorkerMessages::new(whole, memory(), RunningTasks::default(), waiting).into_stream();
+            let mut messages = WorkerMessages::stream(whole, memory(), RunningTasks::default(), waiting);
             assert!(messages.next().await.unwrap().is_err(), "{body:?}");
         }
     }

@@ -249,6 +249,26 @@ async fn a_failing_querier_gets_only_probes_until_it_works() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_querier_whose_results_hold_up_its_probes_is_not_ejected() {
+    for (interval_ms, is_ejected) in [(50, false), (250, false), (2000, true)] {
+        let scheduler = scheduler();
+        let mut busy = Querier::connect_as(&*scheduler, "busy", 1).await;
+        let mut caller = Box::pin(scheduler.execute(request("a")));
+        assert!(futures::poll!(&mut caller).is_pending());
+        busy.task().await;
+        tokio::spawn(serve(scheduler.clone(), "other", Arc::default(), Duration::ZERO));
+        let mut was_ejected = false;
+        for _ in 0..20_000 / interval_ms {
+            sleep(Duration::from_millis(interval_ms)).await;
+            was_ejected |= !scheduler.avoided_queriers().is_empty();
+            busy.messages.send(Ok(pb::WorkerMessage::default())).await.unwrap();
+        }
+        assert_eq!(busy.task().await.1, skald_outliers::probe::NAME);
+        assert_eq!(was_ejected, is_ejected, "a busy notice every {interval_ms} ms");
+    }
+}
+
 #[tokio::test]
 async fn deadlines_end_the_wait() {
     let scheduler = scheduler();

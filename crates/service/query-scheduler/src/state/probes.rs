@@ -39,4 +39,12 @@ impl State {
         worker.probe = Some((self.last_number, sender));
         Some(outcome)
     }
+
+    /// Lets a querier pass the request of a probe, whose answer is queued behind results.
+    pub(crate) fn pass_probe(&mut self, worker: u64) {
+        if let Some((_, prober)) = self.workers.get_mut(&worker).and_then(|worker| worker.probe.take()) {
+            // The probe may have timed out.
+            let _ = prober.send(pb::TaskOutcome::default());
+        }
+    }
 }
