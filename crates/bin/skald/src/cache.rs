@@ -3,14 +3,10 @@
 mod disk_room;
 mod memcached;
 
-use std::{fs, sync::Arc, time::Duration};
+use std::{fmt, fs, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result};
-use prometheus_client::{
-    collector::Collector,
-    encoding::{DescriptorEncoder, EncodeMetric},
-    metrics::{counter::ConstCounter, gauge::ConstGauge},
-};
+use prometheus_client::metrics::{counter::ConstCounter, gauge::ConstGauge};
 use skald_cache::{
     Cache, CacheStats, DISK_AGE_MAX, DiskCache, DiskConfig, MemoryCache, MemoryConfig, RedisCache, RedisConfig,
     RedisServers, TieredCache,
@@ -19,7 +15,7 @@ use skald_config::{CacheConfig, Config};
 use skald_memory::Memory;
 use skald_query_frontend::RESULT_REWRITE_AGE_MAX;
 use skald_runtime::Clock;
-use skald_server::{Lifecycle, Metrics};
+use skald_server::{Lifecycle, MetricRegistry, Metrics, Scrape};
 use skald_tls::ClientFiles;
 
 pub(crate) use self::memcached::MemcachedTls;
@@ -69,8 +65,8 @@ pub(crate) fn open(
     }
     tiers.extend(memcached::start(config, memcached_tls, SHARED_TTL, SHARED_TIMEOUT, lifecycle));
     let cache: Arc<dyn Cache> = Arc::new(TieredCache::new(tiers));
-    let collector = Box::new(CacheCollector(Arc::clone(&cache)));
-    metrics.register(|registry| registry.register_collector(collector));
+    let counted = Arc::clone(&cache);
+    metrics.register(|registry| registry.on_scrape(move |scrape| collect(&counted.stats(), scrape)));
     Ok(cache)
 }
 
@@ -117,43 +113,23 @@ fn redis(config: &CacheConfig) -> Result<Option<RedisCache>> {
     Ok(Some(RedisCache::start(settings).context("cache.redis")?))
 }
 
-/// Reads the counters of the tiers at every scrape.
-struct CacheCollector(Arc<dyn Cache>);
-
-impl std::fmt::Debug for CacheCollector {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("CacheCollector")
+/// Writes the counters of the `tiers`.
+fn collect(tiers: &[CacheStats], scrape: &mut Scrape<'_>) -> fmt::Result {
+    type Count = fn(&CacheStats) -> u64;
+    let counters: [(&str, &str, Count); 7] = [
+        ("loki_cache_fetched_keys", "Keys requested", |stats| stats.hits + stats.misses),
+        ("loki_cache_hits", "Keys found", |stats| stats.hits),
+        ("loki_cache_hit_bytes", "Bytes of the values found", |stats| stats.hit_bytes),
+        ("loki_cache_puts", "Values stored", |stats| stats.puts),
+        ("loki_cache_dropped", "Values not stored: too large, too many at once, server down", |stats| stats.drops),
+        ("loki_cache_errors", "Failed requests, and values that are corrupt", |stats| stats.errors),
+        ("loki_cache_connect_errors", "Failed connection attempts, including failed logins", |s| s.connect_errors),
+    ];
+    for (name, help, count) in counters {
+        scrape.family(name, help, "tier", tiers.iter().map(|stats| (stats.tier, ConstCounter::new(count(stats)))))?;
     }
-}
-
-impl Collector for CacheCollector {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
-        type Count = fn(&CacheStats) -> u64;
-        let tiers = self.0.stats();
-        let counters: [(&str, &str, Count); 7] = [
-            ("loki_cache_fetched_keys", "Keys requested", |stats| stats.hits + stats.misses),
-            ("loki_cache_hits", "Keys found", |stats| stats.hits),
-            ("loki_cache_hit_bytes", "Bytes of the values found", |stats| stats.hit_bytes),
-            ("loki_cache_puts", "Values stored", |stats| stats.puts),
-            ("loki_cache_dropped", "Values not stored: too large, too many at once, server down", |stats| stats.drops),
-            ("loki_cache_errors", "Failed requests, and values that are corrupt", |stats| stats.errors),
-            ("loki_cache_connect_errors", "Failed connection attempts, including failed logins", |s| s.connect_errors),
-        ];
-        for (name, help, count) in counters {
-            let kind = ConstCounter::new(0_u64).metric_type();
-            let mut family = encoder.encode_descriptor(name, help, None, kind)?;
-            for stats in &tiers {
-                ConstCounter::new(count(stats)).encode(family.encode_family(&[("tier", stats.tier)])?)?;
-            }
-        }
-        let kind = ConstGauge::new(0_i64).metric_type();
-        let mut family = encoder.encode_descriptor("loki_cache_held_bytes", "Bytes held", None, kind)?;
-        for stats in &tiers {
-            let bytes = ConstGauge::new(i64::try_from(stats.size_bytes).unwrap_or(i64::MAX));
-            bytes.encode(family.encode_family(&[("tier", stats.tier)])?)?;
-        }
-        Ok(())
-    }
+    let held = tiers.iter().map(|stats| (stats.tier, ConstGauge::new(stats.size_bytes)));
+    scrape.family("loki_cache_held_bytes", "Bytes held", "tier", held)
 }
 
 #[cfg(test)]
@@ -190,7 +166,7 @@ mod tests {
         cache.put("a", "12345".into()).await;
         assert!(cache.get("a").await.is_some() && cache.get("b").await.is_none());
         let mut registry = Registry::default();
-        registry.register_collector(Box::new(CacheCollector(Arc::new(cache))));
+        registry.on_scrape(move |scrape| collect(&cache.stats(), scrape));
         let mut page = String::new();
         text::encode(&mut page, &registry).expect("writing to a string does not fail");
         for line in [

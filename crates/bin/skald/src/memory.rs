@@ -21,7 +21,7 @@ use std::{
 use skald_config::Config;
 use skald_memory::{Memory, Part};
 use skald_runtime::restarting_thread;
-use skald_server::Metrics;
+use skald_server::{MetricRegistry, Metrics};
 
 pub(crate) use allocator::{reuse_buffers, share_arenas};
 use pace::{Pace, TICK, TICKS_AT_REST};
@@ -49,7 +49,8 @@ pub(crate) fn budget(config: &Config, metrics: &Metrics) -> Memory {
         limit => limit,
     };
     let memory = Memory::new(limit);
-    metrics.register(|registry| registry.register_collector(Box::new(metrics::Collector(memory.clone()))));
+    let watched = memory.clone();
+    metrics.register(|registry| registry.on_scrape(move |scrape| metrics::collect(&watched, scrape)));
     memory
 }
 

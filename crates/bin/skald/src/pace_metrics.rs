@@ -1,15 +1,15 @@
 //! Metrics of the rate and concurrency limits for the bucket's requests.
 
+use std::fmt;
+
 use prometheus_client::{
-    collector::Collector,
-    encoding::{DescriptorEncoder, EncodeMetric},
     metrics::{counter::Counter, family::Family, gauge::ConstGauge, histogram::Histogram},
     registry::Registry,
 };
 use skald_blob::{PaceEvent, Pacer};
 use skald_config::StorageConfig;
 use skald_pace::{Class, GovernorStatus};
-use skald_server::{MetricRegistry, duration_histogram};
+use skald_server::{MetricRegistry, Scrape, duration_histogram};
 
 /// Creates the pacer for `storage`, and exports its state and its events.
 pub(crate) fn pacer(storage: &StorageConfig, registry: &mut Registry) -> Pacer {
@@ -27,31 +27,17 @@ pub(crate) fn pacer(storage: &StorageConfig, registry: &mut Registry) -> Pacer {
         PaceEvent::Throttled => _ = throttled.inc(),
         PaceEvent::Hedged => _ = hedged.inc(),
     });
-    registry.register_collector(Box::new(PaceCollector(pacer.clone())));
+    let watched = pacer.clone();
+    registry.on_scrape(move |scrape| collect(&watched, scrape));
     pacer
 }
 
-#[derive(Debug)]
-struct PaceCollector(Pacer);
-
-impl Collector for PaceCollector {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> std::fmt::Result {
-        let GovernorStatus { rate, concurrency, running, waiting, .. } = self.0.status();
-        let rate = if rate.is_finite() { rate } else { 0.0 };
-        let gauges = [
-            (
-                "skald_bucket_rate_limit",
-                "Requests to the bucket that may start each second, or 0 without a limit",
-                rate,
-            ),
-            ("skald_bucket_concurrency_limit", "Limit on concurrent requests to the bucket", concurrency as f64),
-            ("skald_bucket_running_requests", "In-flight requests to the bucket", running as f64),
-            ("skald_bucket_waiting_requests", "Requests to the bucket that wait for their start", waiting as f64),
-        ];
-        for (name, help, value) in gauges {
-            let gauge = ConstGauge::new(value);
-            gauge.encode(encoder.encode_descriptor(name, help, None, gauge.metric_type())?)?;
-        }
-        Ok(())
-    }
+fn collect(pacer: &Pacer, scrape: &mut Scrape<'_>) -> fmt::Result {
+    let GovernorStatus { rate, concurrency, running, waiting, .. } = pacer.status();
+    let rate = if rate.is_finite() { rate } else { 0.0 };
+    let mut gauge = |name, help, value: f64| scrape.metric(name, help, ConstGauge::new(value));
+    gauge("skald_bucket_rate_limit", "Requests to the bucket that may start each second, or 0 without a limit", rate)?;
+    gauge("skald_bucket_concurrency_limit", "Limit on concurrent requests to the bucket", concurrency as f64)?;
+    gauge("skald_bucket_running_requests", "In-flight requests to the bucket", running as f64)?;
+    gauge("skald_bucket_waiting_requests", "Requests to the bucket that wait for their start", waiting as f64)
 }

@@ -47,7 +47,7 @@ pub use server::{Mount, Server, ServerError};
 pub use skald_model::NO_AUTH_TENANT;
 pub use tail::{TailClient, TailEnd, TailHandshake};
 pub use telemetry::{
-    Expiring, ExpiringFamily, METRICS_CONTENT_TYPE, MetricRegistry, Metrics, SubjectLabels, Subjects,
+    Expiring, ExpiringFamily, METRICS_CONTENT_TYPE, MetricRegistry, Metrics, Scrape, SubjectLabels, Subjects,
     duration_histogram,
     logging::{self, query_text},
     request_id::{

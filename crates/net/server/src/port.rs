@@ -43,7 +43,7 @@ pub use self::{
     inbound::{Inbound, Rejection},
 };
 use self::{
-    connections::{CONNECTION_BYTES, RequestBody, ResponseBody},
+    connections::{CONNECTION_BYTES, RequestBody, response_body},
     cost::preamble_bytes,
     linger::{Closer, Lingering},
 };
@@ -220,7 +220,8 @@ fn respond(
     router: Router,
     mut request: Request<Incoming>,
     account: Connection,
-) -> impl Future<Output = Result<Response<ResponseBody>, Infallible>> + Send {
+) -> impl Future<Output = Result<Response<impl http_body::Body<Data = bytes::Bytes, Error = axum::Error>>, Infallible>> + Send
+{
     let mut open = account.begin_request(preamble_bytes(request.uri(), request.headers()));
     request.extensions_mut().insert(account.clone());
     let request = request.map(|body| Body::new(RequestBody::new(body, account.clone())));
@@ -234,7 +235,7 @@ fn respond(
         if !has_length && response.headers().contains_key(header::CONTENT_ENCODING) {
             open.grow(ENCODER_BYTES);
         }
-        Ok(response.map(|body| ResponseBody::new(body, open)))
+        Ok(response.map(|body| response_body(body, open)))
     }
 }
 

@@ -9,7 +9,7 @@ mod process;
 pub(crate) mod request_id;
 
 pub use self::metrics::{
-    Expiring, ExpiringFamily, METRICS_CONTENT_TYPE, MetricRegistry, Metrics, SubjectLabels, Subjects,
+    Expiring, ExpiringFamily, METRICS_CONTENT_TYPE, MetricRegistry, Metrics, Scrape, SubjectLabels, Subjects,
     duration_histogram,
 };
 pub(crate) use self::{

@@ -13,6 +13,7 @@ mod prepare;
 mod tenant_rules;
 
 use std::{
+    mem::DropGuard,
     ops::RangeInclusive,
     sync::{Arc, OnceLock},
 };
@@ -90,7 +91,8 @@ impl Pipeline {
         let limits = self.limits.for_tenant(&sender.tenant);
         let (this, pushing, bytes) = (Arc::clone(self), Arc::clone(&sender), body.len() as u64);
         let memory = Arc::new(Allowance::new(memory));
-        let _cancel = CancelOnDrop(Arc::clone(&memory));
+        // The decoder stops if the client disconnects.
+        let _cancel = DropGuard::new(Arc::clone(&memory), |memory| memory.cancel());
         let decoding = blocking(move || {
             let _core = this.workers.begin_push();
             let now = Timestamp(this.clock.now_ns());
@@ -123,14 +125,5 @@ impl Pipeline {
     /// Waits for the requests to ingesters that have outlived their pushes.
     pub(crate) async fn drain(&self) {
         self.delivery.drain().await;
-    }
-}
-
-/// Stops the decoder of a push whose client has disconnected.
-struct CancelOnDrop(Arc<Allowance>);
-
-impl Drop for CancelOnDrop {
-    fn drop(&mut self) {
-        self.0.cancel();
     }
 }

@@ -4,7 +4,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use skald_ring::RingView;
 use skald_rules::{Origin, RuleGroup, plausible};
-use tokio::{sync::watch, task::AbortHandle, time::timeout};
+use tokio::{sync::watch, time::timeout};
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::{
     group::{Group, Start},
@@ -32,14 +33,8 @@ pub(crate) struct Manager {
 
 struct Running {
     group: Arc<Group>,
-    task: AbortHandle,
-}
-
-impl Drop for Running {
-    /// Aborts the evaluation at its current await point. At worst this interrupts a request.
-    fn drop(&mut self) {
-        self.task.abort();
-    }
+    /// Dropping it aborts the evaluation at its current await point. At worst this interrupts a request.
+    task: AbortOnDropHandle<()>,
 }
 
 impl Manager {
@@ -167,7 +162,7 @@ impl Manager {
             &shared.results,
         ));
         tracing::info!(group = %key, rules = group.len(), "a rule group is evaluated here");
-        let task = tokio::spawn(worker::run(Arc::clone(&group), shared)).abort_handle();
+        let task = AbortOnDropHandle::new(tokio::spawn(worker::run(Arc::clone(&group), shared)));
         self.running.insert(key.clone(), Running { group: Arc::clone(&group), task });
         self.shared.running.lock().insert(key.clone(), group);
     }

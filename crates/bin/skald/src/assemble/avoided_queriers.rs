@@ -2,40 +2,21 @@
 
 use std::fmt;
 
-use prometheus_client::{
-    collector::Collector,
-    encoding::{DescriptorEncoder, EncodeMetric},
-    metrics::{family::Family, gauge::Gauge},
-};
+use prometheus_client::metrics::gauge::ConstGauge;
+use skald_server::Scrape;
 
-use crate::process::AvoidedQueriers;
-
-/// Lists the queriers at each scrape, so that a series ends with the ejection.
-pub(super) struct AvoidedCollector(pub(super) AvoidedQueriers);
-
-impl fmt::Debug for AvoidedCollector {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("AvoidedCollector").finish_non_exhaustive()
-    }
-}
-
-impl Collector for AvoidedCollector {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let ejected: Family<[(&str, String); 1], Gauge> = Family::default();
-        for (querier, _) in (self.0)() {
-            ejected.get_or_create(&[("querier", querier)]).set(1);
-        }
-        let help = "1 for each querier that a scheduler avoids until it passes probes";
-        let name = "skald_query_scheduler_ejected_querier";
-        ejected.encode(encoder.encode_descriptor(name, help, None, ejected.metric_type())?)
-    }
+/// Lists the `avoided` queriers. It runs at each scrape, so that a series ends with the ejection.
+pub(super) fn collect(avoided: &[(String, bool)], scrape: &mut Scrape<'_>) -> fmt::Result {
+    let help = "1 for each querier that a scheduler avoids until it passes probes";
+    let series = avoided.iter().map(|(querier, _)| (querier.as_str(), ConstGauge::new(1_i64)));
+    scrape.family("skald_query_scheduler_ejected_querier", help, "querier", series)
 }
 
 #[cfg(test)]
 mod tests {
     use std::sync::{Arc, Mutex};
 
-    use skald_server::Metrics;
+    use skald_server::{MetricRegistry, Metrics};
 
     use super::*;
 
@@ -43,8 +24,7 @@ mod tests {
     fn a_querier_is_named_while_it_is_avoided() {
         let avoided = Arc::new(Mutex::new(vec![("querier-1".to_owned(), false)]));
         let (metrics, asked) = (Metrics::default(), Arc::clone(&avoided));
-        let collector = AvoidedCollector(Arc::new(move || asked.lock().unwrap().clone()));
-        metrics.register(|registry| registry.register_collector(Box::new(collector)));
+        metrics.register(|registry| registry.on_scrape(move |scrape| collect(&asked.lock().unwrap(), scrape)));
         assert!(metrics.encode().contains("\nskald_query_scheduler_ejected_querier{querier=\"querier-1\"} 1\n"));
         avoided.lock().unwrap().clear();
         assert!(!metrics.encode().contains("querier-1"));

@@ -7,9 +7,10 @@ use skald_config::Role;
 use skald_monitor::Work;
 use skald_query_scheduler::{QueryScheduler, QuerySchedulerParts};
 use skald_ring::SCHEDULER_RING;
+use skald_server::MetricRegistry;
 use skald_wire::api::{SchedulerApi, scheduler_server};
 
-use super::avoided_queriers::AvoidedCollector;
+use super::avoided_queriers::collect;
 use crate::process::{AvoidedQueriers, Process};
 
 /// Time that a stopping scheduler gives its tasks to finish. Frontends retry the remaining ones.
@@ -25,8 +26,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     });
     let asked = Arc::clone(&scheduler);
     let avoided: AvoidedQueriers = Arc::new(move || asked.avoided_queriers());
-    process.metrics.register(|registry| registry.register_collector(Box::new(AvoidedCollector(Arc::clone(&avoided)))));
-    process.avoided_queriers = Some(avoided);
+    process.avoided_queriers = Some(Arc::clone(&avoided));
+    process.metrics.register(|registry| registry.on_scrape(move |scrape| collect(&avoided(), scrape)));
     let api: Arc<dyn SchedulerApi> = scheduler.clone();
     process.mount.grpc.add_service(scheduler_server(Arc::clone(&api)));
     // Cannot fail: only this role sets it, and each role is added once.

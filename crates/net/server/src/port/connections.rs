@@ -18,7 +18,7 @@ use skald_memory::{Memory, Owner, Part, Share, Shortage};
 use tokio_util::sync::CancellationToken;
 
 use crate::api::ApiError;
-pub(crate) use bodies::{RequestBody, ResponseBody};
+pub(crate) use bodies::{RequestBody, response_body};
 use eviction::Load;
 use usage::Usage;
 

@@ -1,6 +1,6 @@
 //! Request metrics for both ports, with Loki's route names, and the handler for panics.
 
-use std::{any::Any, collections::HashSet, sync::Arc, time::Instant};
+use std::{any::Any, collections::HashSet, mem::DropGuard, sync::Arc, time::Instant};
 
 use axum::{
     extract::{MatchedPath, Request, State},
@@ -35,15 +35,6 @@ pub(crate) struct Instrument {
 impl Instrument {
     pub(crate) fn new(metrics: Metrics, prefix: &str) -> Self {
         Self { metrics, prefix: prefix.into(), grpc_methods: Arc::default() }
-    }
-}
-
-/// Decrements the in-flight gauge on drop, so that cancelled requests are subtracted too.
-struct InFlight(Gauge);
-
-impl Drop for InFlight {
-    fn drop(&mut self) {
-        self.0.dec();
     }
 }
 
@@ -85,11 +76,12 @@ pub(crate) async fn grpc(State(state): State<Instrument>, request: Request, next
     response
 }
 
-fn in_flight(metrics: &Metrics, method: &str, route: &str) -> InFlight {
+/// Counts a request until the guard is dropped, so that cancelled requests are subtracted too.
+fn in_flight(metrics: &Metrics, method: &str, route: &str) -> DropGuard<Gauge, fn(Gauge)> {
     let labels = RouteLabels { method: method.to_owned(), route: route.to_owned() };
     let gauge = metrics.own().inflight.get_or_create_owned(&labels);
     gauge.inc();
-    InFlight(gauge)
+    DropGuard::new(gauge, |gauge| _ = gauge.dec())
 }
 
 /// `/loki/api/v1/label/{name}/values` → `loki_api_v1_label_name_values`.

@@ -5,9 +5,10 @@
 //! `prometheus-client` appends `_total` to counters.
 
 mod expiring;
+mod scrape;
 mod tenant_series;
 
-use std::sync::Arc;
+use std::{fmt, sync::Arc};
 
 use parking_lot::Mutex;
 use prometheus_client::{
@@ -16,8 +17,9 @@ use prometheus_client::{
     registry::{Metric, Registry},
 };
 
-use super::process::ProcessCollector;
 pub use expiring::{Expiring, ExpiringFamily, SubjectLabels, Subjects};
+use scrape::FnCollector;
+pub use scrape::Scrape;
 use tenant_series::TenantSeries;
 
 /// The content type of [`Metrics::encode`].
@@ -112,7 +114,7 @@ impl Default for Metrics {
         let build_info: Family<[(&str, &str); 1], Gauge> =
             registry.metric("loki_build_info", "Always 1; the label says what runs");
         build_info.get_or_create(&[("version", env!("CARGO_PKG_VERSION"))]).set(1);
-        registry.register_collector(Box::new(ProcessCollector));
+        registry.on_scrape(super::process::collect);
         Self { registry: Arc::new(Mutex::new(registry)), included: Arc::default(), own, tenant_series: None }
     }
 }
@@ -127,12 +129,19 @@ pub trait MetricRegistry {
     fn metric<M: Metric + Clone + Default>(&mut self, name: &str, help: &str) -> M {
         self.add(name, help, M::default())
     }
+
+    /// Has `collect` write metrics at each scrape.
+    fn on_scrape(&mut self, collect: impl Fn(&mut Scrape<'_>) -> fmt::Result + Send + Sync + 'static);
 }
 
 impl MetricRegistry for Registry {
     fn add<M: Metric + Clone>(&mut self, name: &str, help: &str, metric: M) -> M {
         self.register(name, help, metric.clone());
         metric
+    }
+
+    fn on_scrape(&mut self, collect: impl Fn(&mut Scrape<'_>) -> fmt::Result + Send + Sync + 'static) {
+        self.register_collector(Box::new(FnCollector(collect)));
     }
 }
 

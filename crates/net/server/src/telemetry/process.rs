@@ -1,54 +1,32 @@
 //! Metrics of the whole process: memory, CPU time and open files, read from `/proc` at each scrape, and panics.
 
-use std::fs;
+use std::{fmt, fs};
 
-use prometheus_client::{
-    collector::Collector,
-    encoding::{DescriptorEncoder, EncodeMetric},
-    metrics::{counter::ConstCounter, gauge::ConstGauge},
-};
+use prometheus_client::metrics::counter::ConstCounter;
+
+use super::Scrape;
 
 /// The kernel's unit of CPU time on all supported platforms.
 const TICKS_PER_SECOND: f64 = 100.0;
 
 /// Reads `/proc/self` at every scrape, and omits metrics that cannot be read.
-#[derive(Debug)]
-pub(crate) struct ProcessCollector;
-
-impl Collector for ProcessCollector {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
-        if let Some(bytes) = resident_bytes() {
-            let metric = ConstGauge::new(bytes);
-            let name = "process_resident_memory_bytes";
-            let descriptor = encoder.encode_descriptor(name, "Resident memory", None, metric.metric_type())?;
-            metric.encode(descriptor)?;
-        }
-        if let Some(seconds) = cpu_seconds() {
-            let metric = ConstCounter::new(seconds);
-            let name = "process_cpu_seconds";
-            let descriptor = encoder.encode_descriptor(name, "CPU time used", None, metric.metric_type())?;
-            metric.encode(descriptor)?;
-        }
-        if let Some(files) = open_files() {
-            let metric = ConstGauge::new(files);
-            let name = "process_open_fds";
-            let descriptor = encoder.encode_descriptor(name, "Open file descriptors", None, metric.metric_type())?;
-            metric.encode(descriptor)?;
-        }
-        let panics = ConstCounter::new(skald_runtime::panic_count());
-        panics.encode(encoder.encode_descriptor(
-            "loki_panic",
-            "Panics in any task or thread",
-            None,
-            panics.metric_type(),
-        )?)
+pub(super) fn collect(scrape: &mut Scrape<'_>) -> fmt::Result {
+    if let Some(bytes) = resident_bytes() {
+        scrape.gauge("process_resident_memory_bytes", "Resident memory", bytes)?;
     }
+    if let Some(seconds) = cpu_seconds() {
+        scrape.metric("process_cpu_seconds", "CPU time used", ConstCounter::new(seconds))?;
+    }
+    if let Ok(files) = fs::read_dir("/proc/self/fd") {
+        scrape.gauge("process_open_fds", "Open file descriptors", files.count() as u64)?;
+    }
+    scrape.counter("loki_panic", "Panics in any task or thread", skald_runtime::panic_count())
 }
 
-fn resident_bytes() -> Option<i64> {
+fn resident_bytes() -> Option<u64> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    let kib: i64 = line.trim().trim_end_matches("kB").trim().parse().ok()?;
+    let kib: u64 = line.trim().trim_end_matches("kB").trim().parse().ok()?;
     Some(kib * 1024)
 }
 
@@ -59,10 +37,6 @@ fn cpu_seconds() -> Option<f64> {
     let user: f64 = fields.nth(11)?.parse().ok()?;
     let system: f64 = fields.next()?.parse().ok()?;
     Some((user + system) / TICKS_PER_SECOND)
-}
-
-fn open_files() -> Option<i64> {
-    i64::try_from(fs::read_dir("/proc/self/fd").ok()?.count()).ok()
 }
 
 /// The soft limit on open file descriptors, if there is one and the system reports it.

@@ -17,7 +17,7 @@ use skald_gossip::{Gossip, Lifecycler, LifecyclerConfig, LifecyclerError, Roster
 use skald_memory::Memory;
 use skald_ring::RingConfig;
 use skald_runtime::{Clock, MonotonicClock, blocking, essential, restarting};
-use skald_server::Workers;
+use skald_server::{MetricRegistry, Workers};
 use skald_wal::{Cluster, Origin, Recovered, Wal, WalDir, WalError, WalOptions};
 use skald_wire::api::{ClientFactory, IngesterApi};
 use tokio::time::timeout;
@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     Ingester,
-    collector::SizeCollector,
+    collector::collect,
     inspect::{Accepted, BUCKET_WAIT, Evidence, ForeignVolume},
 };
 use crate::{
@@ -143,7 +143,8 @@ impl Ingester {
             Arc::new(integrity),
             &lifecycler.record().id,
         ));
-        parts.registry.register_collector(Box::new(SizeCollector(shared.clone())));
+        let watched = shared.clone();
+        parts.registry.on_scrape(move |scrape| collect(&watched, scrape));
         let stop = CancellationToken::new();
         let builder = Arc::new(Builder {
             sections: shared.sections.clone(),

@@ -1,6 +1,6 @@
 //! A bounded queue of alerts for one Alertmanager or webhook, and the task that sends them.
 
-use std::{sync::Arc, time::Duration};
+use std::{mem::DropGuard, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use reqwest::{Client, RequestBuilder, StatusCode};
@@ -221,21 +221,6 @@ impl Drop for AlertQueue {
     }
 }
 
-/// Guard for a batch in flight. On drop it counts the alerts as sent or dropped, even if the task is cancelled.
-struct InFlight<'a> {
-    parts: &'a AlertQueueParts,
-    alerts: u64,
-    sent: u64,
-}
-
-impl Drop for InFlight<'_> {
-    fn drop(&mut self) {
-        let AlertQueueParts { metrics, labels, .. } = self.parts;
-        metrics.sent.get_or_create(labels).inc_by(self.sent);
-        metrics.dropped.get_or_create(labels).inc_by(self.alerts - self.sent);
-    }
-}
-
 impl Shared {
     async fn run(&self) {
         let AlertQueueParts { drain, auth, receiver, .. } = &self.parts;
@@ -310,9 +295,14 @@ impl Shared {
     }
 
     async fn send_to_alertmanager(&self, route: &mut Route, mut batch: Vec<Arc<WireAlert>>) -> Result<(), ClientError> {
-        let mut in_flight = InFlight { parts: &self.parts, alerts: batch.len() as u64, sent: 0 };
+        let (AlertQueueParts { metrics, labels, .. }, alerts) = (&self.parts, batch.len() as u64);
+        // The alerts count as sent or dropped even if the task is cancelled.
+        let mut sent = DropGuard::new(0, |sent| {
+            metrics.sent.get_or_create(labels).inc_by(sent);
+            metrics.dropped.get_or_create(labels).inc_by(alerts - sent);
+        });
         self.deliver(route, &mut batch, self.parts.age_max).await?;
-        in_flight.sent = batch.len() as u64;
+        *sent = batch.len() as u64;
         Ok(())
     }
 

@@ -7,6 +7,7 @@ use std::{
 
 use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
+use http_body_util::BodyExt;
 use hyper::body::Incoming;
 
 use super::{Connection, OpenRequest};
@@ -64,31 +65,14 @@ impl Body for RequestBody {
     }
 }
 
-/// A response's body, which keeps its request open until hyper has taken all of it.
-pub(crate) struct ResponseBody {
+/// Returns a response's body that keeps its `request` open until hyper has taken all of it.
+pub(crate) fn response_body(
     body: axum::body::Body,
-    _request: OpenRequest,
-}
-
-impl ResponseBody {
-    pub(crate) fn new(body: axum::body::Body, request: OpenRequest) -> Self {
-        Self { body, _request: request }
-    }
-}
-
-impl Body for ResponseBody {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-        Pin::new(&mut self.body).poll_frame(cx)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
+    request: OpenRequest,
+) -> impl Body<Data = Bytes, Error = axum::Error> {
+    // Of the adapters that can own a value, this one keeps the length of the body.
+    body.map_err(move |error| {
+        let _open = &request;
+        error
+    })
 }
