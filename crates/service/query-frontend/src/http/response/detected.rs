@@ -55,7 +55,7 @@ pub(crate) fn detected_values_body(Detected { fields, limit, warnings }: &Detect
 }
 
 /// Encodes an object that starts with `key`, or `{}` if `empty`.
-fn object(empty: bool, key: &str, fill: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+pub(super) fn object(empty: bool, key: &str, fill: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let mut out = b"{".to_vec();
     if !empty {
         out.extend_from_slice(format!("\"{key}\":").as_bytes());

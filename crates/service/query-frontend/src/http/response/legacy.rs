@@ -6,7 +6,7 @@ use skald_http_formats::json;
 use skald_logql_engine::LogEntries;
 use skald_model::Direction;
 
-use super::streams::grouped;
+use super::{detected::object, streams::grouped};
 use crate::merge::Stats;
 
 /// Encodes log entries, with labels as text and times in RFC 3339.
@@ -35,13 +35,7 @@ pub(crate) fn legacy_streams_body(parts: &[LogEntries], direction: Direction, st
 
 /// Encodes label names or values.
 pub(crate) fn legacy_labels_body(names: &BTreeSet<&str>) -> Vec<u8> {
-    let mut out = b"{".to_vec();
-    if !names.is_empty() {
-        out.extend_from_slice(b"\"values\":");
-        json::array(&mut out, names, |out, name| json::string(out, name.as_bytes()));
-    }
-    out.extend_from_slice(b"}\n");
-    out
+    object(names.is_empty(), "values", |out| json::array(out, names, |out, name| json::string(out, name.as_bytes())))
 }
 
 #[cfg(test)]
