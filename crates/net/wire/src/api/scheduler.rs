@@ -8,7 +8,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use futures::{Stream, StreamExt, TryStreamExt};
+use futures::{Stream, StreamExt, TryStreamExt, stream::BoxStream};
 use parking_lot::Mutex;
 use prost::Message;
 use skald_memory::Memory;
@@ -23,7 +23,6 @@ use tower::{Service, util::MapRequestLayer};
 use super::{
     Outgoing, OutgoingChannel, PeerChannel, RpcStream,
     channel::for_tenant,
-    unchanged,
     worker_messages::{RunningTasks, WAITING_MAX, WorkerMessages},
 };
 use crate::{
@@ -38,7 +37,7 @@ pub trait SchedulerApi: Send + Sync + 'static {
     /// did not run to completion. Dropping the future cancels the task.
     async fn execute(&self, request: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError>;
     /// Connects a querier, which sends its capacity and outcomes and receives tasks and cancellations. If either stream
-    /// ends, its running tasks go to another querier.
+    /// ends, its running tasks go to another querier. An empty message says that results hold up the querier's stream.
     async fn work(&self, messages: RpcStream<pb::WorkerMessage>) -> Result<RpcStream<pb::SchedulerMessage>, RpcError>;
 }
 
@@ -49,7 +48,7 @@ pub struct SchedulerGrpc(query_scheduler_client::QuerySchedulerClient<OutgoingCh
 impl SchedulerGrpc {
     /// Creates a client of whichever process has the address, without an interceptor.
     pub fn new(channel: Channel) -> Self {
-        Self::with_outgoing(PeerChannel::to_anyone(channel), unchanged)
+        Self::with_outgoing(PeerChannel::to_anyone(channel), Ok)
     }
 
     /// Creates a client that passes every call through `outgoing`.
@@ -67,8 +66,7 @@ impl SchedulerApi for SchedulerGrpc {
     }
 
     async fn work(&self, messages: RpcStream<pb::WorkerMessage>) -> Result<RpcStream<pb::SchedulerMessage>, RpcError> {
-        let incoming = self.0.clone().work(UntilFailure(messages)).await?.into_inner();
-        Ok(incoming.map(|m| m.map_err(RpcError::from)).boxed())
+        Ok(self.0.clone().work(UntilFailure(messages)).await?.into_inner().err_into().boxed())
     }
 }
 
@@ -93,8 +91,7 @@ fn within_limit(mut message: pb::WorkerMessage) -> pb::WorkerMessage {
         let megabytes = MESSAGE_BYTES_MAX >> 20;
         let message =
             format!("a part of the result has more than {megabytes} MiB; ask for fewer series, steps or lines");
-        let error = pb::TaskError { status: 400, message, code: ErrorCode::MemoryLimit.name().to_owned() };
-        result.outcome = Some(pb::task_outcome::Outcome::Error(error));
+        result.outcome = pb::TaskOutcome::failed(400, ErrorCode::MemoryLimit, message).outcome;
     }
     message
 }
@@ -133,7 +130,7 @@ struct Adapter {
 
 #[async_trait]
 impl query_scheduler_server::QueryScheduler for Adapter {
-    type WorkStream = Pin<Box<dyn Stream<Item = Result<pb::SchedulerMessage, Status>> + Send>>;
+    type WorkStream = BoxStream<'static, Result<pb::SchedulerMessage, Status>>;
 
     async fn execute(&self, request: Request<pb::ExecuteRequest>) -> Result<Response<pb::TaskOutcome>, Status> {
         Ok(Response::new(self.api.execute(request.into_inner()).await?))
@@ -143,8 +140,8 @@ impl query_scheduler_server::QueryScheduler for Adapter {
         let body = request.extensions().get::<WorkBody>().map(|body| std::mem::take(&mut *body.0.lock()));
         let memory = request.extensions().get::<Memory>().cloned().unwrap_or_else(Memory::unlimited);
         let tasks = RunningTasks::default();
-        let messages = WorkerMessages::new(body.unwrap_or_default(), memory, tasks.clone(), self.waiting.clone());
-        let stream = self.api.work(messages.into_stream()).await?.inspect_ok(move |message| tasks.note(message));
+        let messages = WorkerMessages::stream(body.unwrap_or_default(), memory, tasks.clone(), self.waiting.clone());
+        let stream = self.api.work(messages).await?.inspect_ok(move |message| tasks.note(message));
         Ok(Response::new(stream.map(|m| m.map_err(Status::from)).boxed()))
     }
 }
