@@ -98,7 +98,7 @@ pub(crate) enum Command {
     Query(QueryArgs),
     /// Run a LogQL metric query at one instant
     InstantQuery(InstantArgs),
-    /// Write all lines of a log query to stdout, as JSON lines, CSV or raw text
+    /// Write all lines or samples of a query to stdout, as JSON lines, CSV or raw text
     Export(ExportArgs),
     /// Follow lines as they arrive
     Tail(TailArgs),

@@ -16,7 +16,7 @@ mod pick;
 mod splits;
 
 pub(crate) use cursor::{Cursor, Page};
-pub(crate) use export::{Export, Format};
+pub(crate) use export::{Export, Format, SeriesTable, Syntax};
 pub(crate) use group_ranking::read_group_ranking;
 pub(crate) use lines::{LinesQuery, read_lines};
 pub(crate) use pick::run_ranking;

@@ -378,7 +378,9 @@ paths:
         - {$ref: "#/components/parameters/end"}
         - {$ref: "#/components/parameters/since"}
         - {name: format, in: query, schema: {type: string, default: jsonl}, description: "`jsonl`, `csv`, `raw`, or `categorized`: JSON lines with the `stream` and one `value` of a `query_range` response that keeps structured metadata apart, and at last `{\"end\":true}`."}
-        - {name: columns, in: query, schema: {type: string}, description: "Labels or fields with a column of their own in CSV, such as `user,status`. `line` is the line."}
+        - {name: columns, in: query, schema: {type: string}, description: "Labels or fields to write in place of the line, as `csv` (then the default) or `jsonl`, such as `user,status`. `line` is the line."}
+        - {name: step, in: query, schema: {type: string}, description: "For a metric query, as in `query_range`. Its `csv` or `jsonl` has a row for each sample."}
+        - {name: time, in: query, schema: {type: string}, description: "Evaluates a metric query at this instant, and not over the range."}
         - {name: direction, in: query, schema: {type: string, default: forward}, description: "`backward` begins with the newest line."}
         - {name: limit, in: query, schema: {type: integer}, description: "Maximum number of matching lines. Default: all."}
         - {$ref: "#/components/parameters/noOptimizations"}

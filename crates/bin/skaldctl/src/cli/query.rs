@@ -64,15 +64,21 @@ pub(crate) struct ExportArgs {
     pub(crate) query: String,
     #[command(flatten)]
     pub(crate) range: RangeArgs,
-    /// Format of the lines; jsonl unless --output is raw
+    /// Format; jsonl by default, csv with --columns, raw with --output raw. Only csv changes values, to be safe for spreadsheets
     #[arg(long, value_parser = ["jsonl", "csv", "raw"])]
     pub(crate) format: Option<String>,
-    /// Write CSV with a column for the time and for each of these labels or fields; "line" is the line
+    /// Write only the time and these labels or fields, as csv or jsonl; "line" is the line
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub(crate) columns: Vec<String>,
     /// Newest lines first
     #[arg(long)]
     pub(crate) backward: bool,
+    /// Time between the points of a metric query
+    #[arg(long, value_name = "DURATION", value_parser = values::parse_duration)]
+    pub(crate) step: Option<Duration>,
+    /// Evaluate a metric query at one instant, --to
+    #[arg(long, conflicts_with_all = ["step", "columns", "backward"])]
+    pub(crate) instant: bool,
 }
 
 /// Options for reading a long range in parts.

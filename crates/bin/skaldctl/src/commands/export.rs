@@ -12,13 +12,13 @@ use super::search;
 use crate::{
     cli::{ExportArgs, QueryArgs},
     client::Params,
-    error::mark_closed_output,
+    error::{Usage, mark_closed_output},
     output::Printer,
     paging::Line,
-    params::nanos_param,
+    params::{nanos_param, seconds},
     session::Session,
     terminal,
-    time::Range,
+    time::{Range, rfc3339_millis},
     values::Mode,
 };
 
@@ -38,6 +38,11 @@ pub(crate) async fn run(session: &Session, args: &ExportArgs) -> anyhow::Result<
     let is_raw = session.mode == Mode::Raw;
     let range = args.range.resolve(session.now, &session.zone)?;
     let mut params = params(args.query.clone(), range, !args.backward);
+    if args.instant && matches!(skald_logql::parse_allow_empty(&args.query), Ok(Expr::Log(_))) {
+        bail!(Usage("--instant needs a metric query: leave it out to export lines".to_owned()));
+    }
+    params.extend(args.instant.then(|| ("time", nanos_param(range.end))));
+    params.extend(args.step.map(|step| ("step", seconds(step))));
     let usual = match is_raw {
         _ if !args.columns.is_empty() => "csv",
         true => "raw",
@@ -58,6 +63,10 @@ pub(crate) async fn run(session: &Session, args: &ExportArgs) -> anyhow::Result<
     })
     .await?;
     ensure!(!may_lack_lines, "the export may be incomplete: the server warned that its result may lack lines");
+    // Without options the range is only the last hour, and a file does not show that.
+    let [start, end] = [range.start, range.end].map(|time| rfc3339_millis(time, &session.zone));
+    let times = if args.instant { format!("values at {end}") } else { format!("range from {start} to {end}") };
+    session.notes.print(&format!("Exported the {times}."));
     if written == usize::from(format == "csv") {
         search::explain(session, &args.query, range).await;
     }

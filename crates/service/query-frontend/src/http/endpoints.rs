@@ -100,8 +100,8 @@ impl Call {
 /// Handles one request.
 pub(crate) async fn handle(engine: Arc<Engine>, endpoint: Endpoint, call: Call) -> Result<ResponseBody, QueryError> {
     let body = match endpoint {
-        Endpoint::Query => instant(&engine, &call).await,
-        Endpoint::QueryRange => return range(&engine, &call).await,
+        Endpoint::Query => return instant(&engine, &call, None).await,
+        Endpoint::QueryRange => return range(&engine, &call, None).await,
         Endpoint::Export => return export(&engine, call).await,
         Endpoint::LegacyQuery => legacy_query(&engine, &call).await,
         Endpoint::Labels => labels(&engine, &call, None, response::labels_body).await,

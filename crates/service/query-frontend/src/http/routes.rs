@@ -234,7 +234,7 @@ async fn serve_inner(
     }
     active.line.set_result(&result);
     let (body, warnings) = (result?, omissions.warnings());
-    let headers = if let ResponseBody::Export(_, export) = &body { Some(export.format.headers()) } else { None };
+    let headers = body.download_headers();
     let interrupted = active.interrupted(parts.extensions.get::<Lease>().cloned().unwrap_or_default());
     let body = body.into_body(
         memory,

@@ -11,7 +11,10 @@ use skald_server::{AuditLine, Workers, query_text};
 use tokio::sync::mpsc;
 
 use super::response::StreamsBody;
-use crate::{error::QueryError, log_query::Export};
+use crate::{
+    error::QueryError,
+    log_query::{Export, Format, SeriesTable},
+};
 
 /// Time for which a client may stall a long response, as in Loki (`server.http_server_write_timeout`). Its lines stay
 /// in memory until then.
@@ -43,9 +46,20 @@ pub(crate) enum ResponseBody {
     Lines(Vec<u8>, Box<StreamsBody>),
     /// The first piece, and the reader of the rest.
     Export(Vec<u8>, Box<Export>),
+    /// The export of a metric query: the first piece, and the encoder for the rest.
+    Series(Vec<u8>, Box<SeriesTable>),
 }
 
 impl ResponseBody {
+    /// Returns the headers of an export. Other bodies are JSON.
+    pub(super) fn download_headers(&self) -> Option<[(&'static str, &'static str); 3]> {
+        match self {
+            Self::Whole(_) | Self::Lines(..) => None,
+            Self::Export(_, export) => Some(Format::headers(export.format.syntax())),
+            Self::Series(_, table) => Some(Format::headers(Some(table.syntax))),
+        }
+    }
+
     /// Converts to an HTTP body, which is charged to `memory` until it is sent. The request's other memory must be
     /// freed by now. An export runs until it ends or is `interrupted`, and only then writes its `audit` line.
     pub(crate) fn into_body(
@@ -70,6 +84,7 @@ impl ResponseBody {
                 Body::from(Bytes::from_owner(ChargedBytes(bytes, memory)))
             }
             Self::Lines(first, rest) => in_pieces(first, rest, memory, workers.clone()),
+            Self::Series(first, rest) => in_pieces(first, rest, memory, workers.clone()),
             Self::Export(first, rest) => {
                 memory.share().inspect(|share| share.settle());
                 exporting(first, rest, interrupted, audit)

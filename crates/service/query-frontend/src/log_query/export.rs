@@ -13,7 +13,9 @@
 
 mod columns;
 mod format;
+mod series;
 mod sizing;
+mod table;
 mod unsent;
 
 use std::{
@@ -26,6 +28,8 @@ use skald_logql_engine::LogEntries;
 use skald_model::TimeSet;
 
 pub(crate) use format::Format;
+pub(crate) use series::SeriesTable;
+pub(crate) use table::Syntax;
 
 use super::{
     cursor::{Cursor, Page},

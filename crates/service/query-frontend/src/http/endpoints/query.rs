@@ -19,13 +19,16 @@ use crate::{
         sending::ResponseBody,
     },
     inner_query::{InnerResults, resolve_for_group, resolve_inner_queries, resolve_log},
-    log_query::{Cursor, Export, Format, LinesQuery, Page, read_group_ranking, read_lines, run_log_query},
+    log_query::{
+        Cursor, Export, Format, LinesQuery, Page, SeriesTable, Syntax, read_group_ranking, read_lines, run_log_query,
+    },
     merge::{Series, Stats},
     metric_query::{aligned_steps, run_instant_query, run_range_query},
     request::{InstantRequest, QueryGroup, RangeRequest, check, takes_all_fields},
 };
 
-pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, QueryError> {
+/// Runs a range query. With a `table`, the series of a metric query have that syntax in place of Loki's.
+pub(super) async fn range(engine: &Engine, call: &Call, table: Option<Syntax>) -> Result<ResponseBody, QueryError> {
     let mut range = RangeRequest::parse(&call.params, call.now_ns)?;
     let mut expr = parsed(engine, call, &mut range.query).await?;
     let limits = &call.request.limits;
@@ -82,6 +85,9 @@ pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, 
                 }
                 None => Default::default(),
             };
+            if let Some(syntax) = table {
+                return as_table(engine, syntax, series).await;
+            }
             let may_lack_lines = !warnings.is_empty() || !call.request.omissions.warnings().is_empty();
             if series.is_empty() && call.warns_only_on_series && may_lack_lines {
                 series.push(Series { labels: Labels::empty(), samples: Vec::new() });
@@ -193,7 +199,8 @@ pub(super) async fn export(engine: &Engine, call: Call) -> Result<ResponseBody, 
     let format = Format::parse(call.params.get("format"), call.params.get("columns"))?;
     let mut range = RangeRequest::parse(&call.params, call.now_ns)?;
     let Expr::Log(expr) = parsed(engine, &call, &mut range.query).await? else {
-        return Err(QueryError::bad_request("only log queries can be exported"));
+        // A table has no place for the warning that only its largest series are left.
+        return export_series(engine, &Call { is_drilldown: false, ..call }, &format, &range).await;
     };
     if call.params.get("limit").is_empty() {
         range.limit = u64::MAX;
@@ -201,13 +208,7 @@ pub(super) async fn export(engine: &Engine, call: Call) -> Result<ResponseBody, 
     if call.params.get("direction").is_empty() {
         range.direction = Direction::Forward;
     }
-    let limits = &call.request.limits;
-    // A query would be shortened silently.
-    if check::time_range(range.start_ns, range.end_ns, call.now_ns, limits)? != Some((range.start_ns, range.end_ns)) {
-        let lookback = limits.max_query_lookback;
-        let text = format!("the export reaches further back than {lookback} (limits_config.max_query_lookback)");
-        return Err(QueryError::refused(ErrorCode::QueryLimit, text));
-    }
+    check_lookback(&call, range.start_ns, range.end_ns)?;
     let (expr, _) = resolve_log(engine, &call.request, &mut range, expr).await?;
     let mut first = format.heading();
     let mut export =
@@ -222,7 +223,47 @@ pub(super) async fn export(engine: &Engine, call: Call) -> Result<ResponseBody, 
     Ok(ResponseBody::Export(first, Box::new(export)))
 }
 
-pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
+/// Exports a metric query over its `steps`, or at the instant of the parameter `time`.
+async fn export_series(
+    engine: &Engine,
+    call: &Call,
+    format: &Format,
+    steps: &RangeRequest,
+) -> Result<ResponseBody, QueryError> {
+    if !matches!(format, Format::Csv | Format::JsonLines) {
+        let text = "a metric query is exported as csv or jsonl, without columns: choose its labels with `by`";
+        return Err(QueryError::bad_request(text));
+    }
+    if call.params.get("time").is_empty() {
+        check_lookback(call, steps.start_ns, steps.end_ns)?;
+        return range(engine, call, format.syntax()).await;
+    }
+    let InstantRequest { time_ns, .. } = InstantRequest::parse(&call.params, call.now_ns)?;
+    check_lookback(call, time_ns, time_ns)?;
+    instant(engine, call, format.syntax()).await
+}
+
+/// Refuses an export whose range a query would shorten silently.
+fn check_lookback(call: &Call, start_ns: i64, end_ns: i64) -> Result<(), QueryError> {
+    let limits = &call.request.limits;
+    if check::time_range(start_ns, end_ns, call.now_ns, limits)? != Some((start_ns, end_ns)) {
+        let lookback = limits.max_query_lookback;
+        let text = format!("the export reaches further back than {lookback} (limits_config.max_query_lookback)");
+        return Err(QueryError::refused(ErrorCode::QueryLimit, text));
+    }
+    Ok(())
+}
+
+async fn as_table(engine: &Engine, syntax: Syntax, series: Vec<Series>) -> Result<ResponseBody, QueryError> {
+    let begin = move || {
+        let mut table = SeriesTable::new(syntax, series);
+        Ok(ResponseBody::Series(table.next().unwrap_or_default(), Box::new(table)))
+    };
+    engine.dispatcher.work(begin).await
+}
+
+/// Like [`range`], for an instant query.
+pub(super) async fn instant(engine: &Engine, call: &Call, table: Option<Syntax>) -> Result<ResponseBody, QueryError> {
     let mut instant = InstantRequest::parse(&call.params, call.now_ns)?;
     let mut expr = parsed(engine, call, &mut instant.query).await?;
     let Expr::Metric(metric) = &expr else {
@@ -232,7 +273,7 @@ pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, Query
     };
     let time_ns = instant.time_ns;
     if check::time_range(time_ns, time_ns, call.now_ns, &call.request.limits)?.is_none() {
-        return Ok(response::vector_body(&[], &call.shown(Stats::default(), &[])).into());
+        return Ok(ResponseBody::Whole(response::vector_body(&[], &call.shown(Stats::default(), &[])).into()));
     }
     first_step(call, metric, time_ns, 0)?;
     let warnings = warn_of_missing_lines(engine, &call.request, &expr, (time_ns, time_ns), call.now_ns).await;
@@ -254,6 +295,9 @@ pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, Query
         error.message += ", and for instant queries max_instant_query_series";
     }
     let (series, scalar, mut stats) = result?;
+    if let Some(syntax) = table {
+        return as_table(engine, syntax, series).await;
+    }
     inner.add_to(&mut stats);
     stats.warnings.extend(warnings);
     let mut stats = call.shown(stats, &[]);
@@ -267,7 +311,7 @@ pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, Query
             _ => response::vector_body(&series, &stats),
         })
     };
-    engine.dispatcher.work_on(bytes, write).await.map(Bytes::from)
+    engine.dispatcher.work_on(bytes, write).await.map(|body| ResponseBody::Whole(body.into()))
 }
 
 pub(super) async fn legacy_query(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {

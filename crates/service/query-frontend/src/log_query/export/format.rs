@@ -1,15 +1,14 @@
 //! The formats of an export.
 
-use std::{
-    net::{IpAddr, SocketAddr},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use skald_http_formats::json;
 use skald_logql_engine::LogEntry;
-use skald_model::write_pairs;
 
-use super::columns::{Columns, TIMESTAMP};
+use super::{
+    columns::{Columns, TIMESTAMP},
+    table::{self, Cell, Syntax},
+};
 use crate::error::QueryError;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,17 +19,21 @@ pub(crate) enum Format {
     Categorized,
     /// The time, all labels in one cell, and the line.
     Csv,
-    /// CSV with chosen columns.
-    Table(Arc<Columns>),
+    /// Chosen columns.
+    Table(Arc<Columns>, Syntax),
     /// The bytes of each line, and a line feed.
     Raw,
 }
 
 impl Format {
     pub(crate) fn parse(name: &str, columns: &str) -> Result<Self, QueryError> {
+        let table = |syntax| Ok(Self::Table(Arc::new(Columns::parse(columns)?), syntax));
         match name {
-            "" | "csv" if !columns.is_empty() => Ok(Self::Table(Arc::new(Columns::parse(columns)?))),
-            _ if !columns.is_empty() => Err(QueryError::bad_request("columns can be chosen only for the format csv")),
+            "" | "csv" if !columns.is_empty() => table(Syntax::Csv),
+            "jsonl" if !columns.is_empty() => table(Syntax::JsonLines),
+            _ if !columns.is_empty() => {
+                Err(QueryError::bad_request("columns can be chosen only for the formats csv and jsonl"))
+            }
             "" | "jsonl" => Ok(Self::JsonLines),
             "categorized" => Ok(Self::Categorized),
             "csv" => Ok(Self::Csv),
@@ -39,12 +42,22 @@ impl Format {
         }
     }
 
-    /// Returns the headers of the response.
-    pub(crate) fn headers(&self) -> [(&'static str, &'static str); 3] {
-        let (content_type, disposition) = match self {
-            Self::JsonLines | Self::Categorized => ("application/x-ndjson", "attachment; filename=\"logs.jsonl\""),
-            Self::Csv | Self::Table(_) => ("text/csv; charset=utf-8", "attachment; filename=\"logs.csv\""),
-            Self::Raw => ("text/plain; charset=utf-8", "attachment; filename=\"logs.txt\""),
+    /// Returns the syntax of the text, unless it is raw.
+    pub(crate) fn syntax(&self) -> Option<Syntax> {
+        match self {
+            Self::JsonLines | Self::Categorized => Some(Syntax::JsonLines),
+            Self::Csv => Some(Syntax::Csv),
+            Self::Table(_, syntax) => Some(*syntax),
+            Self::Raw => None,
+        }
+    }
+
+    /// Returns the headers of a response with this `syntax`.
+    pub(crate) fn headers(syntax: Option<Syntax>) -> [(&'static str, &'static str); 3] {
+        let (content_type, disposition) = match syntax {
+            Some(Syntax::JsonLines) => ("application/x-ndjson", "attachment; filename=\"logs.jsonl\""),
+            Some(Syntax::Csv) => ("text/csv; charset=utf-8", "attachment; filename=\"logs.csv\""),
+            None => ("text/plain; charset=utf-8", "attachment; filename=\"logs.txt\""),
         };
         [("content-type", content_type), ("content-disposition", disposition), ("x-content-type-options", "nosniff")]
     }
@@ -53,12 +66,7 @@ impl Format {
     pub(crate) fn heading(&self) -> Vec<u8> {
         match self {
             Self::Csv => b"timestamp,labels,line\r\n".to_vec(),
-            Self::Table(columns) => {
-                let mut out = Vec::new();
-                cells(&mut out, columns.names(), cell);
-                out.push(b'\n');
-                out
-            }
+            Self::Table(columns, syntax) => syntax.heading(columns.names()),
             Self::JsonLines | Self::Categorized | Self::Raw => Vec::new(),
         }
     }
@@ -72,10 +80,10 @@ impl Format {
     pub(crate) fn failure(&self, error: &QueryError) -> Vec<u8> {
         let text = format!("export failed: {error}").replace('\n', " ");
         let mut out = Vec::new();
-        match self {
-            Self::JsonLines | Self::Categorized => json::pairs(&mut out, [("error", text.as_str())].into_iter()),
-            Self::Csv | Self::Table(_) => cell(&mut out, &text),
-            Self::Raw => out = text.into_bytes(),
+        match self.syntax() {
+            Some(Syntax::JsonLines) => json::pairs(&mut out, [("error", text.as_str())].into_iter()),
+            Some(Syntax::Csv) => table::quoted(&mut out, &text),
+            None => out = text.into_bytes(),
         }
         out.push(b'\n');
         out
@@ -88,7 +96,9 @@ impl Format {
                 json::pairs(out, entry.labels());
                 out.extend_from_slice(b",\"line\":");
                 json::string(out, entry.line());
-                json::plain(out, format_args!(",\"timestamp\":\"{:.9}\"}}", time_of(entry)));
+                out.extend_from_slice(b",\"timestamp\":\"");
+                table::time(out, entry.timestamp());
+                out.extend_from_slice(b"\"}");
             }
             Self::Categorized => {
                 out.extend_from_slice(b"{\"stream\":");
@@ -99,70 +109,24 @@ impl Format {
                 out.push(b'}');
             }
             Self::Csv => {
-                let mut labels = String::new();
-                write_pairs(&mut labels, entry.labels()).expect("writing to memory cannot fail");
-                json::plain(out, format_args!("{:.9},", time_of(entry)));
-                cell(out, &labels);
+                table::time(out, entry.timestamp());
                 out.push(b',');
-                cell(out, &String::from_utf8_lossy(entry.line()));
+                table::quoted_labels(out, entry.labels());
+                out.push(b',');
+                table::quoted(out, &String::from_utf8_lossy(entry.line()));
                 out.push(b'\r');
             }
-            Self::Table(columns) => {
-                cells(out, columns.names().zip(columns.values(entry)), |out, (name, value)| match name {
-                    TIMESTAMP => json::plain(out, format_args!("{:.9}", time_of(entry))),
-                    _ if is_exact_number(&value) => out.extend_from_slice(value.as_bytes()),
-                    _ => cell(out, &value),
-                })
+            Self::Table(columns, syntax) => {
+                let mut row = syntax.row(out);
+                for (name, value) in columns.names().zip(columns.values(entry)) {
+                    row.push(name, if name == TIMESTAMP { Cell::Time(entry.timestamp()) } else { Cell::Text(&value) });
+                }
+                return row.end();
             }
             Self::Raw => out.extend_from_slice(entry.line()),
         }
         out.push(b'\n');
     }
-}
-
-fn time_of(entry: LogEntry<'_>) -> jiff::Timestamp {
-    jiff::Timestamp::from_nanosecond(entry.timestamp().0.into()).expect("64 bits of nanoseconds are in range")
-}
-
-/// Writes a row of CSV without its line feed.
-fn cells<T>(out: &mut Vec<u8>, items: impl Iterator<Item = T>, write: impl Fn(&mut Vec<u8>, T)) {
-    for (at, item) in items.enumerate() {
-        if at > 0 {
-            out.push(b',');
-        }
-        write(out, item);
-    }
-    out.push(b'\r');
-}
-
-/// Returns whether a spreadsheet reads `text` as a number and shows it unchanged, so that a column of them can be added
-/// up. `007`, `1.10` and long identifiers are none.
-fn is_exact_number(text: &str) -> bool {
-    const DIGITS_MAX: usize = 11;
-    text.len() <= DIGITS_MAX && text.parse::<f64>().is_ok_and(|number| number.is_finite() && number.to_string() == text)
-}
-
-/// Writes a quoted cell. An apostrophe keeps a spreadsheet from running it as a formula or converting it.
-fn cell(out: &mut Vec<u8>, text: &str) {
-    let trimmed = text.trim();
-    out.push(b'"');
-    if text.starts_with(['\t', '\r']) || trimmed.starts_with(['=', '+', '-', '@']) || is_value(trimmed) {
-        out.push(b'\'');
-    }
-    out.extend_from_slice(text.replace('"', "\"\"").as_bytes());
-    out.push(b'"');
-}
-
-/// Returns whether `text` looks like a number, a date, a time or a truth value.
-fn is_value(text: &str) -> bool {
-    let is_numeric = !text.contains(char::is_alphabetic) && text.contains(char::is_numeric) && !is_address(text);
-    is_numeric || text.parse::<f64>().is_ok() || ["true", "false"].iter().any(|word| text.eq_ignore_ascii_case(word))
-}
-
-/// Returns whether `text` is an IP address, perhaps with a port or the length of a prefix.
-fn is_address(text: &str) -> bool {
-    let address = text.split_once('/').map_or(text, |(address, _)| address);
-    address.parse::<IpAddr>().is_ok() || text.parse::<SocketAddr>().is_ok()
 }
 
 #[cfg(test)]
@@ -203,13 +167,21 @@ mod tests {
         let log = skald_logql::parse_log_selector(r#"{app="shop"}"#).unwrap();
         let mut evaluator = skald_logql_engine::LogEvaluator::new(&log, params).unwrap();
         evaluator.push(&rows.finish()).unwrap();
-        let format = Format::parse("csv", "app, app_extracted,user,http.status,took,id,tags,@none").unwrap();
-        let text = String::from_utf8(format.heading()).unwrap() + &encode(&format, &evaluator.finish());
+        let entries = evaluator.finish();
+        let text = |name| {
+            let format = Format::parse(name, "app, app_extracted,user,http.status,took,id,tags,@none").unwrap();
+            String::from_utf8(format.heading()).unwrap() + &encode(&format, &entries)
+        };
         let expect = [
             r#""timestamp","app","app_extracted","user","http.status","took","id","tags","'@none""#,
             r#"1970-01-01T00:00:00.000000001Z,"shop","own","'=1+1",502,-1.5,"'007","a, b","""#,
         ];
-        assert_eq!(text, expect.join("\r\n") + "\r\n");
+        assert_eq!(text("csv"), expect.join("\r\n") + "\r\n");
+        let expect = concat!(
+            r#"{"timestamp":"1970-01-01T00:00:00.000000001Z","app":"shop","app_extracted":"own","user":"=1+1","#,
+            r#""http.status":"502","took":"-1.5","id":"007","tags":"a, b"}"#,
+        );
+        assert_eq!(text("jsonl"), format!("{expect}\n"));
         assert!(Format::parse("raw", "a").is_err() && Format::parse("csv", "a,,b").is_err());
     }
 
@@ -234,26 +206,6 @@ mod tests {
             let format = Format::parse("csv", "결과,지역,상태,주문.번호,größe,grüße,gr__e,код").unwrap();
             let text = encode(&format, &evaluator.finish());
             assert_eq!(text.trim_end().split_once(',').unwrap().1, expect, "{stages}");
-        }
-    }
-
-    #[test]
-    fn cells_stay_text() {
-        for (text, expect) in [
-            ("a,\"b\"\nc", "a,\"\"b\"\"\nc"),
-            (" =1+1", "' =1+1"),
-            ("@a", "'@a"),
-            ("007", "'007"),
-            ("1/2", "'1/2"),
-            ("1.2.3", "'1.2.3"),
-            ("203.0.113.7", "203.0.113.7"),
-            ("203.0.113.7:22", "203.0.113.7:22"),
-            ("TRUE", "'TRUE"),
-            ("", ""),
-        ] {
-            let mut out = Vec::new();
-            cell(&mut out, text);
-            assert_eq!(String::from_utf8(out).unwrap(), format!("\"{expect}\""));
         }
     }
 }
