@@ -39,6 +39,8 @@ marks! {
     SummaryCount,
     /// The index of a section has counted rows.
     IndexCount,
+    /// A list of values has taken them from the dictionary of a page's metadata.
+    MetadataDictionary,
     /// A selector on the demoted level has excluded cells of a histogram.
     LevelCells,
     /// A text filter has excluded a page for Grafana's link from a trace.

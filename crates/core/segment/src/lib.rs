@@ -115,8 +115,8 @@ pub use object::label_filter::LabelFilter;
 pub use object::page::{Chunk, Column, PageMeta};
 pub use plan::Precision;
 pub use read::{
-    ColumnPage, Grouped, Groups, Inspect, Lines, Matches, MatchingRows, MissingRanges, PageGroups, PageOperation,
-    PageReader, Reply,
+    ColumnPage, DistinctRows, Grouped, Groups, Inspect, Lines, Matches, MatchingRows, MissingRanges, PageGroups,
+    PageOperation, PageReader, Reply,
 };
 pub use rows::merge::{Merge, MergeStats, RowSource, merge};
 pub use rows::sort::{SortedRows, sort_rows};

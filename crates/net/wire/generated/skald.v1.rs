@@ -4531,7 +4531,7 @@ pub struct MetricTask {
     /// Number of series to keep, chosen by largest values. With 0, exceeding the tenant's series limit is an error.
     #[prost(uint32, tag = "8")]
     pub largest: u32,
-    /// Unless this is 0, the task may stop reading once it has more series. Their values are then too low.
+    /// Unless this is 0, only the labels of the series matter: their values may be too low, and the task may stop once it has more.
     #[prost(uint32, tag = "9")]
     pub enough_series: u32,
 }

@@ -88,7 +88,7 @@ pub struct MetricTask {
     pub divisible: bool,
     /// Number of series to keep, chosen by largest values. With 0, exceeding the tenant's series limit is an error.
     pub largest: u32,
-    /// Unless this is 0, the task may stop reading once it has more series. Their values are then too low.
+    /// Unless this is 0, only the labels of the series matter: their values may be too low, and the task may stop once it has more.
     pub enough_series: u32,
 }
 

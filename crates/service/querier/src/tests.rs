@@ -25,6 +25,7 @@ mod live;
 mod locations;
 mod many_streams;
 mod memory_sections;
+mod metadata_values;
 mod missed_columns;
 mod outages;
 mod paths;

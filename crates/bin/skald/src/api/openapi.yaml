@@ -368,7 +368,7 @@ paths:
     x-needs: query
     get:
       tags: [Queries]
-      summary: Download all lines of a log query
+      summary: Download all lines or samples of a query
       description: The response is streamed. After an error its last line gives the cause, and the transfer is aborted.
       x-roles: [query-frontend]
       x-form: true

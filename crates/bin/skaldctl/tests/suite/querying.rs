@@ -337,3 +337,22 @@ async fn only_an_export_that_may_lack_lines_ends_with_1() {
         assert_eq!(run.code, Some(code), "{}", run.stderr);
     }
 }
+
+#[tokio::test]
+async fn an_export_says_which_times_it_has() {
+    const RATE: &str = "rate({app=\"shop\"}[1m])";
+    let hour = "Exported the range from 2023-11-14T21:13:20.000Z to 2023-11-14T22:13:20.000Z.\n";
+    for (args, sent, note) in [
+        (&["{app=\"shop\"}", "--columns", "a,b", "--format", "jsonl"][..], "format=jsonl&columns=a%2Cb", hour),
+        (&["{app=\"shop\"}", "--columns", "a,b", "--quiet"], "format=csv&columns=a%2Cb", ""),
+        (&[RATE, "--step", "1m"], "step=60", hour),
+        (&[RATE, "--instant"], "time=1700000000000000000", "Exported the values at 2023-11-14T22:13:20.000Z.\n"),
+    ] {
+        let server = Server::start([(200, "a\nb\n")]).await;
+        let run = server.run(&[&["export", "--to", "1700000000"], args].concat(), b"").await;
+        assert_eq!((run.code, &*run.stdout, &*run.stderr), (Some(0), "a\nb\n", note));
+        let received = &server.received()[0];
+        let request = received.uri.clone() + &String::from_utf8_lossy(&received.body);
+        assert!(request.contains(sent), "{request}");
+    }
+}

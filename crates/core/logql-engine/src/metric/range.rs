@@ -68,11 +68,9 @@ pub(super) trait Bucket: Default + Clone + Send + std::fmt::Debug + 'static {
     /// Whether only the count and the sum of the samples matter. See [`Bucket::add_sum`].
     const COUNTS: bool = false;
 
-    /// Memory per sample. Allows for a doubling vector being half empty.
-    const BYTES_PER_SAMPLE: usize = 0;
-
-    /// Returns the size of a bucket's sketch. A merge of buckets has at least that of each.
-    fn sketch_bytes(&self) -> usize {
+    /// Returns the memory of the bucket's samples or of its sketch, which allows for a doubling vector being half empty. A merge
+    /// of sketches has at least the size of each.
+    fn heap_bytes(&self) -> usize {
         0
     }
 

@@ -52,7 +52,7 @@ impl PageRead {
     }
 
     /// Assembles the rows of `selection`, without arrivals.
-    pub(super) fn assemble(
+    pub(crate) fn assemble(
         &self,
         selection: &Selection,
         lines: LineColumn,

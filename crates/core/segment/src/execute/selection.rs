@@ -18,6 +18,11 @@ impl Selection {
         Self { rows: (0..timestamps.len() as u32).collect(), timestamps }
     }
 
+    /// Selects the ascending `rows`, and gives them all one `timestamp`.
+    pub(crate) fn at(rows: Vec<u32>, timestamp: i64) -> Self {
+        Self { timestamps: vec![timestamp; rows.len()], rows }
+    }
+
     /// Selects the rows in the ascending `ranges` of a page with these timestamps.
     pub(crate) fn of(mut timestamps: Vec<i64>, ranges: &[Range<usize>]) -> Self {
         let mut rows = Vec::with_capacity(ranges.iter().map(Range::len).sum());

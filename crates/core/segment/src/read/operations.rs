@@ -173,15 +173,18 @@ impl<R: FieldReader> PageOperation for Groups<'_, R> {
             groups.push(execute::groups(plan, &page, &mut open, &mut rows, reader)?);
         }
         let has_used_path_index = plans.iter().any(|plan| plan.needs.common.is_some());
-        let metadata_bytes = (!page.read.reads_lines).then(|| metadata_share(page.read, searched));
+        let metadata_bytes = (!page.read.reads_lines).then(|| page.read.metadata_share(searched as u64));
         Ok(Grouped::Groups(PageGroups { searched, metadata_bytes, groups, rows, has_used_path_index }))
     }
 }
 
-fn metadata_share(page: &PageRead, rows: usize) -> u64 {
-    let metadata = page.chunks.iter().filter(|planned| planned.key.is_some());
-    let bytes: u64 = metadata.map(|planned| planned.chunk.raw_len).sum();
-    bytes.saturating_mul(rows as u64).div_ceil(page.rows.max(1) as u64)
+impl PageRead {
+    /// Returns the share of some `rows` in the planned metadata, in bytes after decompression.
+    pub fn metadata_share(&self, rows: u64) -> u64 {
+        let metadata = self.chunks.iter().filter(|planned| planned.key.is_some());
+        let bytes: u64 = metadata.map(|planned| planned.chunk.raw_len).sum();
+        bytes.saturating_mul(rows).div_ceil(self.rows.max(1) as u64)
+    }
 }
 
 /// Asks for the result of a function that may read any column, as a survey does. It is `None` for a page without columns.

@@ -75,6 +75,11 @@ impl Tally {
             let plain = query.run(&layouts[0].1, Optimizations::Off).await;
             queries.push((query, plain));
         }
+        for query in Query::of_variables(&data.visible, &mut Random::new(seed)) {
+            let plain = query.run(&layouts[2].1, Optimizations::Off).await;
+            assert_eq!(Mark::take().find(|mark| !mark.is_encoding()), None, "without optimisations: {query}");
+            queries.push((query, plain));
+        }
         for [sent, filter] in Query::on_metadata(&data.visible, &mut Random::new(seed)) {
             let plain = sent.run(&layouts[1].1, Optimizations::Off).await;
             if let Some(difference) = filter.reference(&data.visible, false).difference(&plain) {
@@ -84,7 +89,7 @@ impl Tally {
         }
         let logs = queries.iter().filter_map(|(query, _)| match query {
             Query::Log(request, log) => Some((request, log.clone())),
-            Query::Metric(..) => None,
+            Query::Metric(..) | Query::Series(..) => None,
         });
         for (number, (request, mut log)) in logs.take(SURVEYS_EACH).enumerate() {
             // Only a query whose stages leave the labels alone is surveyed in columns.

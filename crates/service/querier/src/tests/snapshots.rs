@@ -93,6 +93,7 @@ async fn read(attempt: &Arc<Attempt>, method: Method) -> Result<Recorder, Failur
                 idle_readers: Default::default(),
                 bytes_max: None,
                 divisible: false,
+                lists_series: false,
             });
             snapshot.scan(&request, Recorder::default()).await
         }

@@ -1,8 +1,9 @@
 //! The values of structured metadata or of a parsed field under one name, for Grafana's variables.
 //!
 //! No index has these values, except for the level. They come from the query `sum by (NAME) (count_over_time(…))`, which reads
-//! only that column, and takes counts from the indexes wherever a section lacks the name. Like any query it respects users'
-//! selectors, delete requests and retention.
+//! only that column, and takes counts from the indexes wherever a section lacks the name. As the counts do not matter, queriers
+//! take the values from the dictionaries of pages where they can. Like any query it respects users' selectors, delete requests
+//! and retention.
 //!
 //! A name such as `trace_id` has a value for each line. So the range is read from its newest part on, by tasks of limited size,
 //! until there are enough values or the budget of tasks is spent. A task stops as soon as it has enough by itself.
@@ -25,13 +26,17 @@ use crate::{
 const VALUES_MAX: usize = Listing::RESTORED_MAX;
 
 /// The budget of one list: its tasks, including the refused ones, and their limits. A task reads about two million lines'
-/// timestamps and values. Its memory holds about a hundred thousand values, because it can stop only between pages.
+/// timestamps and values, or the dictionaries of many more. Its memory holds about a hundred thousand values, because it can stop
+/// only between pages.
 const TASKS_MAX: usize = 200;
 const TASK_BYTES_MAX: NonZeroU64 = NonZeroU64::new(32 << 20).expect("not zero");
 const TASK_MEMORY_MAX: u64 = 32 << 20;
 
 /// Most tasks at once. Their number doubles for as long as none is refused.
 const TASKS_AT_ONCE_MAX: usize = 8;
+
+/// Most shards of a part that is longer than a window. More would spend the budget before the newest lines of all streams are read.
+const DAY_SHARDS_MAX: usize = TASKS_MAX / 4;
 
 /// Number of parts of a refused range within one window.
 const PARTS: i64 = 16;
@@ -141,19 +146,43 @@ async fn read(
     Ok(Read::Divided(divide(part, size)))
 }
 
-/// Divides a part into days, windows or less. Within a window, pages that span much time are divided by streams instead,
+/// Divides a part into days, windows or less. Within a day, pages that span much time are divided by streams instead,
 /// so that they are read once.
 fn divide(part: Part, size: Option<TooLarge>) -> Vec<Part> {
     let length_ns = part.range.1.0.saturating_sub(part.range.0.0);
     let interval_ns = match size {
         _ if length_ns > split::DAY_NS * PARTS => length_ns / PARTS / split::DAY_NS * split::DAY_NS,
         _ if length_ns > split::DAY_NS => split::DAY_NS,
-        _ if length_ns > WINDOW_NS => WINDOW_NS,
-        Some(TooLarge::LongPages { shards, are_enough: true, .. }) if part.streams == StreamRange::all() => {
+        Some(TooLarge::LongPages { shards, are_enough: true, .. })
+            if part.streams == StreamRange::all() && (length_ns <= WINDOW_NS || shards.len() <= DAY_SHARDS_MAX) =>
+        {
             return shards.into_iter().map(|streams| Part { streams, has_read_limit: false, ..part }).collect();
         }
+        _ if length_ns > WINDOW_NS => WINDOW_NS,
         _ => (length_ns / PARTS / MILLISECOND_NS).max(1) * MILLISECOND_NS,
     };
     let ranges = split::log_splits(part.range, interval_ns, Direction::Forward);
     ranges.into_iter().map(|range| Part { range, ..part.clone() }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use skald_model::{Labels, Timestamp};
+
+    use super::*;
+
+    #[test]
+    fn long_pages_of_a_day_are_read_once() {
+        let parts = |length_ns, shards: usize| {
+            let shard = |at| StreamRange { from: Labels::from_pairs([("app", format!("{at}"))]), to: None };
+            let size = TooLarge::LongPages { shards: (0..shards).map(shard).collect(), are_enough: true, span_ns: 0 };
+            let range = (Timestamp(0), Timestamp(length_ns));
+            let parts = divide(Part { range, streams: StreamRange::all(), has_read_limit: true }, Some(size));
+            (parts.len(), parts[0].range.1.0)
+        };
+        assert_eq!(parts(split::DAY_NS, 5), (5, split::DAY_NS));
+        assert_eq!(parts(2 * split::DAY_NS, 5), (2, split::DAY_NS));
+        assert_eq!(parts(split::DAY_NS, 100), (12, WINDOW_NS));
+        assert_eq!(parts(WINDOW_NS, 100), (100, WINDOW_NS));
+    }
 }

@@ -32,7 +32,7 @@ use super::{
     query_log::QueryLine,
     response::tenant_limits_body,
     running::{Listed, Running},
-    sending::{ResponseBody, out_of_memory},
+    sending::out_of_memory,
 };
 use crate::{
     engine::Engine,

@@ -159,3 +159,32 @@ fn a_large_page_has_the_first_lines_of_all_streams() {
     }
     assert!(evaluator.finish().iter().map(|entry| entry.timestamp().0).eq(0..limit as i64));
 }
+
+#[tokio::test]
+async fn a_metric_query_is_exported_as_a_table() {
+    let limits = Limits { max_query_lookback: Period::days(30), ..Limits::default() };
+    let world = instants::world(limits, Arc::default(), Arc::default());
+    let uri = |more: &str| {
+        let query = "sum%20by%20(path)%20(count_over_time({app=%22x%22}|logfmt|path=%22p0%22[10m]))/3";
+        format!("/loki/api/v1/export?query={query}&{more}")
+    };
+    // The lines of this path are at `NOW` and 110 minutes before it, among others.
+    let steps = format!("start={}&end={NOW}&step=110m", NOW - 110 * 60 * SECOND);
+    let csv = "\"timestamp\",\"path\",\"value\"\r\n2023-11-14T20:10:00.000000000Z,\"p0\",0.3333333333333333\r\n\
+               2023-11-14T22:00:00.000000000Z,\"p0\",0.3333333333333333\r\n";
+    let as_csv = uri(&format!("{steps}&format=csv"));
+    assert_eq!(world.whole(&as_csv, &[]).await, (200, csv.to_owned()));
+    assert_eq!(world.header(&as_csv, &[], "content-type").await.1, "text/csv; charset=utf-8");
+    let object = r#"{"timestamp":"2023-11-14T22:00:00.000000000Z","path":"p0","value":"0.3333333333333333"}"#;
+    assert_eq!(world.whole(&uri(&format!("time={NOW}")), &[]).await, (200, format!("{object}\n")));
+    let early = NOW - 31 * 24 * HOUR;
+    for (more, reason) in [
+        ("format=raw".to_owned(), "csv or jsonl"),
+        ("columns=path".to_owned(), "without columns"),
+        (format!("time={early}"), "max_query_lookback"),
+        (format!("start={early}&end={}", early + 48 * HOUR), "max_query_lookback"),
+    ] {
+        let (status, body) = world.whole(&uri(&more), &[]).await;
+        assert!(status == 400 && body.contains(reason), "{more}: {status} {body}");
+    }
+}

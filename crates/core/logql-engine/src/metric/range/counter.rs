@@ -11,7 +11,10 @@ pub(super) struct Points {
 
 impl Bucket for Points {
     const MERGES_IN_CONSTANT_TIME: bool = false;
-    const BYTES_PER_SAMPLE: usize = 2 * size_of::<(Position, f64)>();
+
+    fn heap_bytes(&self) -> usize {
+        2 * size_of_val(&self.samples[..])
+    }
 
     fn add(&mut self, position: Position, value: f64) {
         self.samples.push((position, value));

@@ -34,7 +34,7 @@ impl Distinct {
 }
 
 impl Bucket for Distinct {
-    fn sketch_bytes(&self) -> usize {
+    fn heap_bytes(&self) -> usize {
         if self.sketch.is_some() { REGISTERS } else { 2 * size_of_val(&*self.exact) }
     }
 
@@ -44,7 +44,7 @@ impl Bucket for Distinct {
     }
 
     fn merge(&mut self, later: &Self) {
-        skald_job::spend(1 + later.sketch_bytes());
+        skald_job::spend(1 + later.heap_bytes());
         later.exact.iter().for_each(|hash| self.insert(*hash));
         if let Some(sketch) = &later.sketch {
             self.sketched().merge(sketch);
@@ -84,7 +84,7 @@ mod tests {
             window.merge(&of(count / 4..count));
             let estimate = window.value(&finish);
             assert!((estimate / f64::from(count) - 1.0).abs() <= error, "{count}: {estimate}");
-            assert!(window.sketch_bytes() <= REGISTERS);
+            assert!(window.heap_bytes() <= REGISTERS);
         }
     }
 }

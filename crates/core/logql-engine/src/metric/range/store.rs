@@ -44,12 +44,12 @@ pub(super) struct Store<B> {
     series: Vec<Buckets<B>>,
     /// Bucket of the previous sample, which the next sample often shares.
     last: Bounds,
-    /// Growth in bytes that has not been reported yet.
-    grown: usize,
+    /// Growth in bytes that has not been reported yet. It is negative while memory that a bucket has freed is still charged.
+    grown: isize,
 }
 
 /// Minimum growth that is reported.
-const REPORT_BYTES_MIN: usize = 4096;
+const REPORT_BYTES_MIN: isize = 4096;
 
 /// Maximum size of the array in which a page is counted. Beyond it, reading the empty cells costs more than the array saves.
 const CELLS_PER_ROW_MAX: usize = 2;
@@ -92,10 +92,10 @@ impl<B: Bucket> Store<B> {
         let buckets = self.series(series);
         let before = buckets.bytes();
         let bucket = buckets.at(bucket);
-        let sketch_before = bucket.sketch_bytes();
+        let before = before + bucket.heap_bytes();
         bucket.add(position, value);
-        let grown = bucket.sketch_bytes() - sketch_before + buckets.bytes() - before + B::BYTES_PER_SAMPLE;
-        self.grow(grown)
+        let after = bucket.heap_bytes() + buckets.bytes();
+        self.grow(after as isize - before as isize)
     }
 
     fn count(&mut self, series: u32, bucket: usize, samples: u64, sum: u64) {
@@ -104,12 +104,12 @@ impl<B: Bucket> Store<B> {
         let before = buckets.bytes();
         buckets.at(bucket).add_sum(samples, sum);
         let grown = buckets.bytes() - before;
-        self.grown += grown;
+        self.grown += grown as isize;
     }
 
-    fn grow(&mut self, bytes: usize) -> usize {
+    fn grow(&mut self, bytes: isize) -> usize {
         self.grown += bytes;
-        if self.grown < REPORT_BYTES_MIN { 0 } else { std::mem::take(&mut self.grown) }
+        if self.grown < REPORT_BYTES_MIN { 0 } else { std::mem::take(&mut self.grown) as usize }
     }
 
     fn finish(&self, step: usize) -> Finish {
@@ -184,8 +184,8 @@ impl<B: Bucket> Store<B> {
 fn reserve_for_sliding<B: Bucket>(buckets: &[B], window_len: usize) -> Option<Reservation> {
     const BYTES_MAX: usize = 128 << 20;
     let mut all = B::default();
-    buckets.iter().filter(|bucket| bucket.sketch_bytes() > 0).for_each(|bucket| all.merge(bucket));
-    let bytes = all.sketch_bytes().saturating_mul(2 * (buckets.len() + window_len));
+    buckets.iter().filter(|bucket| bucket.heap_bytes() > 0).for_each(|bucket| all.merge(bucket));
+    let bytes = all.heap_bytes().saturating_mul(2 * (buckets.len() + window_len));
     (bytes <= BYTES_MAX).then(|| Reservation::of(bytes))
 }
 

@@ -111,6 +111,7 @@ fn scan(attempt: &Attempt, group: &[&RangeNeed], task: &MetricTask, streams: &St
             idle_readers: Default::default(),
             bytes_max: task.bytes_max,
             divisible: task.divisible,
+            lists_series: task.enough_series > 0 && task.start == task.end,
         }),
         selectors: group.iter().map(|need| need.index).collect(),
     })

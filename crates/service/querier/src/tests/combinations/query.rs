@@ -24,6 +24,8 @@ use crate::tests::fakes::{SECOND, TENANT, WINDOW, World};
 pub(super) enum Query {
     Log(LogRequest, LogExpr),
     Metric(MetricRequest, MetricExpr),
+    /// An instant query for a list of values. Only the labels of its series matter.
+    Series(MetricRequest, MetricExpr),
 }
 
 /// A result in a fixed order.
@@ -101,11 +103,38 @@ impl Query {
         pairs
     }
 
+    /// Returns the queries for the values of some metadata and of a label of `rows`, as a frontend sends them. Some have a user's
+    /// selector, which tests a label or metadata.
+    pub(super) fn of_variables(rows: &[Row], random: &mut Random) -> Vec<Self> {
+        let Some((first, last)) = rows.first().zip(rows.last()) else { return Vec::new() };
+        let row = random.pick(rows);
+        let (metadata, labels) = (Vec::from_iter(&row.metadata), Vec::from_iter(&row.stream));
+        let all = [&metadata[..], &labels[..]].concat();
+        let mut queries = Vec::new();
+        for names in [&metadata, &metadata, &all].into_iter().filter(|names| !names.is_empty()) {
+            let ((name, _), (tested, value)) = (*random.pick(names), *random.pick(&all));
+            let matcher = format!(", {tested}{}{}", random.pick(&["=", "!="]), quote(value));
+            let matcher = if random.below(2) == 0 { &matcher } else { "" };
+            let from = if random.below(3) == 0 { random.pick(rows).time } else { first.time };
+            let length_ms = (last.time - from) / 1_000_000 + 1;
+            let text = format!("sum by ({name}) (count_over_time({{app=~`.+`{matcher}}} [{length_ms}ms]))");
+            // Some names are keywords.
+            let Ok(mut expr) = skald_logql::parse_task(&text) else { continue };
+            expr.test_metadata(&|name| name == tested && row.metadata.contains_key(name));
+            let Expr::Metric(expr) = expr else { panic!("{text}") };
+            queries
+                .push(Self::Series(MetricRequest { start: last.time, end: last.time, step: 0, lenient: false }, expr));
+        }
+        queries
+    }
+
     pub(super) fn pipelines(&self) -> Vec<LogExpr> {
         let mut all = Vec::new();
         match self {
             Self::Log(_, log) => all.push(log.clone()),
-            Self::Metric(_, expr) => expr.for_each_range(&mut |range| all.push(range.range.selector.clone())),
+            Self::Metric(_, expr) | Self::Series(_, expr) => {
+                expr.for_each_range(&mut |range| all.push(range.range.selector.clone()))
+            }
         }
         all
     }
@@ -121,8 +150,10 @@ impl Query {
                 (log, Some(ranking)) => reference::ranked(&log, &ranking, request, rows),
                 (log, None) => reference::log(&log, request, rows),
             }),
-            Self::Metric(request, expr) => reference::metric(expr, &MetricRequest { lenient, ..*request }, rows)
-                .map_or_else(|errors| Answer::Failed(errors.join(", ")), Answer::points),
+            Self::Metric(request, expr) | Self::Series(request, expr) => {
+                reference::metric(expr, &MetricRequest { lenient, ..*request }, rows)
+                    .map_or_else(|errors| Answer::Failed(errors.join(", ")), |points| self.answer_of(points))
+            }
         }
     }
 
@@ -135,7 +166,7 @@ impl Query {
         };
         match world.send(request).await.outcome.unwrap() {
             Outcome::Log(outcome) => Answer::lines(results::lines(&LogEntries::decode(&outcome.entries).unwrap())),
-            Outcome::Metric(outcome) => Answer::points(outcome.series.iter().flat_map(points).collect()),
+            Outcome::Metric(outcome) => self.answer_of(outcome.series.iter().flat_map(points).collect()),
             Outcome::Error(error) if error.status == 400 && !error.message.starts_with("parse") => {
                 Answer::Failed(error.message)
             }
@@ -143,15 +174,24 @@ impl Query {
         }
     }
 
+    fn answer_of(&self, mut points: Vec<Point>) -> Answer {
+        if matches!(self, Self::Series(..)) {
+            points.iter_mut().for_each(|point| point.value = 1.0);
+        }
+        Answer::points(points)
+    }
+
     fn task(&self) -> Task {
         match *self {
-            Self::Metric(MetricRequest { start, end, step, .. }, ref expr) => Task::Metric(pb::MetricTask {
+            Self::Metric(MetricRequest { start, end, step, .. }, ref expr)
+            | Self::Series(MetricRequest { start, end, step, .. }, ref expr) => Task::Metric(pb::MetricTask {
                 query: expr.to_string(),
                 start_ns: start,
                 end_ns: end,
                 step_ns: step,
                 // In place of the tenant's limit on series, which the reference lacks.
                 largest: u32::MAX,
+                enough_series: if matches!(self, Self::Series(..)) { u32::MAX } else { 0 },
                 ..Default::default()
             }),
             Self::Log(LogRequest { start, end, direction, limit, .. }, ref log) => {
@@ -177,7 +217,7 @@ impl Display for Query {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Log(request, log) => write!(f, "{log}\n{request:?}"),
-            Self::Metric(request, expr) => write!(f, "{expr}\n{request:?}"),
+            Self::Metric(request, expr) | Self::Series(request, expr) => write!(f, "{expr}\n{request:?}"),
         }
     }
 }

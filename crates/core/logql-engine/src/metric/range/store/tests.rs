@@ -99,3 +99,15 @@ fn the_intervals_of_a_page_cover_the_ends_of_time() {
     }
     assert!(Spanned::of(&grid, &[]).is_none() && Spanned::of(&grid, &[99, 120]).is_none());
 }
+
+#[test]
+fn the_memory_that_counted_values_have_freed_is_not_charged_again() {
+    let grid = Grid::new(Steps { start: 100, step: 10, count: 1 }, 10, 0);
+    let finish = Finish { op: RangeOp::QuantileOverTime, range_ns: 10, param: 0.5, window_end: 0 };
+    let charged = |distinct: u32| -> usize {
+        let mut store = Store::<Values>::new(grid, finish);
+        (0..100_000).map(|at| store.add(0, Position { timestamp: 95, stream: 0 }, (at % distinct).into())).sum()
+    };
+    assert!((60_000..80_000).contains(&charged(10)), "{}", charged(10));
+    assert!((1_590_000..=1_600_000).contains(&charged(u32::MAX)));
+}

@@ -1,10 +1,12 @@
 //! The operations that a scan runs on its pages.
 //!
 //! If the query reads fields, it asks for their groups. If it needs whole lines, it first asks a large read for the matches of
-//! its line filters, and fetches the lines only where there is one.
+//! its line filters, and fetches the lines only where there is one. A list of values asks for the distinct rows.
+
+use std::sync::Arc;
 
 use skald_model::{LineCondition, coverage::Mark};
-use skald_segment::{Grouped, Groups, Lines, Matches, PageGroups, Precision, Reply};
+use skald_segment::{DistinctRows, Grouped, Groups, Lines, Matches, Matching, PageGroups, Precision, Reply};
 
 use super::request::ScanRequest;
 use crate::{
@@ -34,6 +36,7 @@ impl ScanRequest {
         for page in &mut pages {
             let plan = page.plan();
             page.is_whole = match (self.is_grouped(page), plan.has_columns()) {
+                _ if self.keys_in_dictionary(page).is_some() => false,
                 (true, _) if plan.is_decided_by_hits() => false,
                 (true, true) if plan.has_path_index() && reads_paths => false,
                 // A head in the index names its columns without a round trip.
@@ -47,6 +50,11 @@ impl ScanRequest {
             add(&context.attempt.cost.late_reads.scans, 1);
         }
         pages
+    }
+
+    /// Returns the keys of a list of values, if the dictionary of `page` has the answer and none of its rows is hidden.
+    fn keys_in_dictionary(&self, page: &Page) -> Option<&[Arc<str>]> {
+        self.listed_keys().filter(|keys| !page.source.asks_rows && page.plan().has_dictionary_for(keys))
     }
 
     fn is_grouped(&self, page: &Page) -> bool {
@@ -69,6 +77,9 @@ impl ScanRequest {
 
 impl Reading<()> for ScanRequest {
     fn ask(&self, context: &ReadContext, page: &mut Page) -> Result<Next, Failure> {
+        if let Some(keys) = self.keys_in_dictionary(page) {
+            return Ok(Next::keep_after(page.reader.missing_ranges(&mut DistinctRows { keys })?));
+        }
         let condition = &page.source.condition;
         if self.is_grouped(page) {
             let precision = self.precision();
@@ -93,6 +104,10 @@ impl<C: Consumer> Answering<(), C> for ScanRequest {
     type Answer = Grouped;
 
     fn answer(&self, _: &ReadContext, page: &mut Page) -> Result<Grouped, Failure> {
+        if let Some(keys) = self.keys_in_dictionary(page) {
+            let rows = page.reader.answer(&mut DistinctRows { keys })?;
+            return Ok(Grouped::Rows(Matching { rows, ..Matching::default() }));
+        }
         if self.is_grouped(page) { self.groups(page, 0) } else { page.lines().map(Grouped::Rows) }
     }
 
@@ -100,6 +115,14 @@ impl<C: Consumer> Answering<(), C> for ScanRequest {
         let attempt = &outlet.context.attempt;
         let PageGroups { searched, metadata_bytes, mut groups, has_used_path_index, .. } = match answer {
             Grouped::Groups(groups) => groups,
+            // Like the examples of groups, these rows lack the lines and times that retention and delete requests test.
+            Grouped::Rows(Matching { rows, .. }) if self.keys_in_dictionary(&page).is_some() => {
+                let (selected, _) = page.plan().size();
+                let bytes = page.plan().metadata_share(selected);
+                attempt.meter(selected, bytes, bytes)?;
+                add(&attempt.cost.rows_from_columns, selected - rows.len() as u64);
+                return outlet.consumer.consume(Batch::Rows(rows), outlet.time_slice);
+            }
             Grouped::Rows(matching) => return outlet.matching(matching),
         };
         match metadata_bytes {

@@ -25,6 +25,8 @@ pub(crate) struct ScanRequest {
     pub(crate) bytes_max: Option<NonZeroU64>,
     /// Whether the frontend can split the task by time.
     pub(crate) divisible: bool,
+    /// Whether the consumer asks only which series the whole range has. The number and the times of their rows are then irrelevant.
+    pub(crate) lists_series: bool,
 }
 
 impl ScanRequest {
@@ -39,6 +41,13 @@ impl ScanRequest {
         let result = read(&mut readers)?;
         self.idle_readers.lock().push(readers);
         Ok(result)
+    }
+
+    /// Returns the keys of metadata that matter, if rows that agree in them and in their stream labels may be left out.
+    pub(super) fn listed_keys(&self) -> Option<&[Arc<str>]> {
+        // A query that takes counts has optimisations on, and no stage that reads a line or a time.
+        let RangeNeed { takes_counts, needs_lines, labels, .. } = &self.need;
+        if self.lists_series && *takes_counts && !needs_lines { labels.as_deref() } else { None }
     }
 
     /// Returns whether a selector finds its columns by their paths.

@@ -13,7 +13,7 @@ use skald_segment::{Columns, PageRead, Streams};
 use skald_server::TimeSlice;
 use skald_wire::task::TooLarge;
 
-use super::request::ScanRequest;
+use super::{columns_to_read, request::ScanRequest};
 use crate::{
     cpu::Compute,
     error::Failure,
@@ -25,7 +25,7 @@ use crate::{
     },
 };
 
-/// Approximate speedup of reading a few fields of a page over parsing its lines.
+/// Approximate speedup of reading a few fields of a page over parsing its lines, and of reading a dictionary over counting rows.
 const COLUMNS_GAIN: u64 = 32;
 
 /// A task is sharded instead of split by time if the splits would read more than this share of its pages again.
@@ -134,10 +134,13 @@ impl Estimate {
         let Some(sizes) = job.await? else { return Ok(self) };
         // Text filters must be fetched, but may exclude nearly all pages.
         let request = request.clone();
-        let passing = prune::passing(context, plan.inventory.sections.clone(), &Columns::ALL).await?;
+        let columns = if request.listed_keys().is_some() { columns_to_read(&request.need) } else { Columns::ALL };
+        let passing = prune::passing(context, plan.inventory.sections.clone(), &columns).await?;
+        let plan = plan.clone();
         let job = context.compute(move |_, _| {
-            for (sizes, section) in sizes.into_iter().zip(passing) {
-                let share = self.add_pages(&section.pages, &request) / section.planned_bytes.max(1) as f64;
+            for ((sizes, section), pieces) in sizes.into_iter().zip(passing).zip(&plan.pieces) {
+                let asks_rows = pieces.iter().any(|piece| piece.action.asks_rows());
+                let share = self.add_pages(&section.pages, &request, asks_rows) / section.planned_bytes.max(1) as f64;
                 for (labels, bytes) in by_labels(section.section.index.streams(), sizes) {
                     *self.weights.entry(labels).or_default() += (bytes as f64 * share) as u64;
                 }
@@ -147,11 +150,14 @@ impl Estimate {
         job.await
     }
 
-    /// Returns the cost of `pages`: their stored bytes, with those of columnar pages reduced if `request` reads fields.
-    fn add_pages(&mut self, pages: &[PageRead], request: &ScanRequest) -> f64 {
+    /// Returns the cost of `pages`: their stored bytes, which count less if `request` reads only fields or a dictionary.
+    fn add_pages(&mut self, pages: &[PageRead], request: &ScanRequest, asks_rows: bool) -> f64 {
         let before = self.page_cost;
         for page in pages {
-            let gain = if request.reads_fields() && page.has_columns() { COLUMNS_GAIN } else { 1 };
+            let reads_dictionary =
+                !asks_rows && request.listed_keys().is_some_and(|keys| page.has_dictionary_for(keys));
+            let gain =
+                if reads_dictionary || (request.reads_fields() && page.has_columns()) { COLUMNS_GAIN } else { 1 };
             let cost = page.bytes() / gain;
             let (first, last) = page.span;
             self.page_cost += cost as f64;
