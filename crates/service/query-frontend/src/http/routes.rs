@@ -33,7 +33,7 @@ use super::{
     query_log::QueryLine,
     response::tenant_limits_body,
     running::{Listed, Running},
-    sending::{ResponseBody, out_of_memory},
+    sending::out_of_memory,
 };
 use crate::{
     engine::Engine,
@@ -235,7 +235,7 @@ async fn serve_inner(
     }
     active.line.set_result(&result);
     let (body, warnings) = (result?, omissions.warnings());
-    let headers = if let ResponseBody::Export(_, export) = &body { Some(export.format.headers()) } else { None };
+    let headers = body.download_headers();
     let interrupted = active.interrupted(parts.extensions.get::<Lease>().cloned().unwrap_or_default());
     let body = body.into_body(
         memory,
