@@ -4,6 +4,7 @@
 //! indexes of its stream and its name set, and all values share one buffer. Building, sending and reading an entry need
 //! no allocation of their own.
 
+mod cells;
 mod codec;
 mod join;
 

@@ -162,7 +162,7 @@ impl FieldReader for FieldQuery {
 
     fn begin_page(&mut self, names: &[&str]) {
         // Cached roles depend on the taken names. These rarely change, so they are compared before they are copied.
-        let taken = names.iter().copied().filter(|name| self.plan.is_renamable(name));
+        let taken = names.iter().copied().filter(|name| !self.plan.ignores_labels && self.plan.is_renamable(name));
         if !taken.clone().eq(&self.taken) {
             self.taken = taken.map(str::to_owned).collect();
             self.probe.clear_cache();
@@ -170,6 +170,9 @@ impl FieldReader for FieldQuery {
     }
 
     fn label_use(&self, name: &str) -> Option<MetadataUse> {
+        if self.plan.ignores_labels {
+            return None;
+        }
         self.plan.role(name, &self.taken).map(|_| self.plan.metadata_use(name))
     }
 
@@ -234,13 +237,14 @@ impl FieldReader for FieldQuery {
 
 impl Converter for FieldQuery {
     fn sample(&self, value: &[u8]) -> Option<f64> {
-        let Sample::Value(conversion) = self.plan.sample else { return None };
-        // A number contains no backslash, so a value that converts needs no unescaping. Any value has a hash.
-        if conversion == Conversion::Hash && !KeyedValues::is_plain(value) {
-            return None;
-        }
         let text = str::from_utf8(value).ok().filter(|text| !text.is_empty())?;
-        unwrap::convert(conversion, text).ok()
+        match self.plan.sample {
+            // A number contains no backslash, so a value that converts needs no unescaping. Any value has a hash.
+            Sample::Value(Conversion::Hash) if !KeyedValues::is_plain(value) => None,
+            Sample::Value(conversion) => unwrap::convert(conversion, text).ok(),
+            Sample::Quantity => unwrap::quantity(text),
+            Sample::OfGroup | Sample::Length => None,
+        }
     }
 
     fn digest(&self, name_hash: u64, value: &[u8]) -> u128 {
@@ -305,7 +309,7 @@ fn profile_of(plan: &FieldPlan, exception: Option<LineCondition>) -> QueryProfil
         keyed_labels: plan.keyed_labels().len(),
         separates_streams: plan.separates_streams,
         reads_lengths: plan.sample == Sample::Length,
-        samples_numbers: plan.sample == Sample::Value(Conversion::Number),
+        samples_numbers: matches!(plan.sample, Sample::Value(Conversion::Number) | Sample::Quantity),
         exception,
     }
 }

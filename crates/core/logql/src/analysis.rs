@@ -26,8 +26,7 @@ pub use grouped::grouped_labels;
 pub use line_filters::{stored_filters, with_filters_first};
 pub(crate) use no_ops::may_fail;
 pub use pushdown::{Pushdown, with_sums_under_counts};
-pub use simplify::filters_of;
-pub use simplify::simplified;
+pub use simplify::{filters_of, for_labels, simplified};
 pub use values::value_prefixes;
 pub use values::{only_values, required_numbers, required_values};
 

@@ -14,6 +14,11 @@ pub struct Number {
 }
 
 impl Number {
+    /// Returns whether numbers that differ may be `rounded` to this float.
+    pub fn is_ambiguous(rounded: f64) -> bool {
+        rounded.abs() >= EXACT_MAX
+    }
+
     /// Returns the number of a `text` that converts to `rounded`. With a unit or an exponent, it stays rounded.
     pub fn new(text: &str, rounded: f64) -> Self {
         Self { rounded, remainder: remainder(text, rounded).unwrap_or(0) }

@@ -3,7 +3,7 @@
 //! A fast path does not show in an answer, so a test of generated queries could pass without ever taking it. The code
 //! therefore sets a mark, and the querier's combination test fails unless it has seen every one. Only tests read marks.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 macro_rules! marks {
     ($($(#[$doc:meta])* $name:ident,)*) => {
@@ -49,6 +49,10 @@ marks! {
     Prefilter,
     /// The limit of a log query has excluded a page.
     Horizon,
+    /// A ranking has left out lines by their columns.
+    RankBound,
+    /// The cells of a table came from columns.
+    TableCells,
     /// Runs of minutes were read in place of timestamps.
     Minutes,
     /// Only the lines with a hit were decoded from a page of text.
@@ -145,9 +149,7 @@ marks! {
     ObjectColumn,
 }
 
-const _: () = assert!(Mark::ALL.len() <= u64::BITS as usize);
-
-static REACHED: AtomicU64 = AtomicU64::new(0);
+static REACHED: [AtomicBool; Mark::ALL.len()] = [const { AtomicBool::new(false) }; _];
 
 impl Mark {
     /// Notes that the process has reached the mark.
@@ -159,17 +161,16 @@ impl Mark {
     /// Like [`Mark::hit`], if it `is_reached`.
     #[inline]
     pub fn hit_if(self, is_reached: bool) {
-        let bit = 1 << self as u32;
         // Each mark is written once, so threads do not contend for it.
-        if is_reached && REACHED.load(Relaxed) & bit == 0 {
-            REACHED.fetch_or(bit, Relaxed);
+        if is_reached && !REACHED[self as usize].load(Relaxed) {
+            REACHED[self as usize].store(true, Relaxed);
         }
     }
 
     /// Returns the marks that the process has reached since the last call.
     pub fn take() -> impl Iterator<Item = Self> {
-        let reached = REACHED.swap(0, Relaxed);
-        Self::ALL.iter().copied().filter(move |mark| reached >> *mark as u32 & 1 == 1)
+        let reached = REACHED.each_ref().map(|is_reached| is_reached.swap(false, Relaxed));
+        Self::ALL.iter().copied().filter(move |mark| reached[*mark as usize])
     }
 
     /// Returns whether the mark is an encoding, which a query without optimisations reads too.

@@ -4447,11 +4447,15 @@ pub struct LogTask {
     /// its size.
     #[prost(uint64, tag = "6")]
     pub bytes_max: u64,
+    /// The only labels, metadata and fields that the frontend reads, as the columns of a table. An entry may then lack all
+    /// else, and have a field as a label. A querier that ignores them gives the same cells.
+    #[prost(string, repeated, tag = "7")]
+    pub columns: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Entries of a log query other than the first in time; see skald_model::Pick. It ends with a LogOutcome.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PickTask {
-    /// Its bytes_max has no effect.
+    /// Its bytes_max applies only to a ranking, and its columns have no effect.
     #[prost(message, optional, tag = "1")]
     pub log: ::core::option::Option<LogTask>,
     /// With `near`: label filters that the neighbours must pass, such as ` | pod="a"`. They skip the stages of the query.

@@ -56,12 +56,14 @@ pub struct LogTask {
     pub direction: Direction,
     /// Read limit in bytes of lines. A larger task is not run and returns its size instead.
     pub bytes_max: Option<NonZeroU64>,
+    /// The columns of a table, or none for whole entries. Entries may lack all that their cells do not need.
+    pub columns: Vec<String>,
 }
 
 /// Task that reads all lines of a log query and returns some of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PickTask {
-    /// The lines to read. It has no read limit.
+    /// The lines to read. Only a ranking obeys its read limit.
     pub log: LogTask,
     /// The lines to return.
     pub pick: Pick,
@@ -319,8 +321,10 @@ mod tests {
                 limit: 3,
                 direction,
                 bytes_max: NonZeroU64::new(4),
+                columns: vec!["c".into()],
             };
-            let message = pb::LogTask { query: "q".into(), from_ns: 1, to_ns: 2, limit: 3, backward, bytes_max: 4 };
+            let (query, columns) = ("q".into(), vec!["c".into()]);
+            let message = pb::LogTask { query, from_ns: 1, to_ns: 2, limit: 3, backward, bytes_max: 4, columns };
             check(Task::Log(task), Message::Log(message));
         }
         let metric = MetricTask {

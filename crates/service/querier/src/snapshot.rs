@@ -39,6 +39,7 @@ pub(crate) use read::{
     counts::{Detail, StreamCounts},
     listing::FoundStreams,
     ordered::{Horizon, OrderedRequest},
+    ranked::RankedRequest,
     sample::{SampleSize, Survey},
     scan::ScanRequest,
     validators::cache_validators,

@@ -59,7 +59,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// A log task over two windows.
 fn log_task(backward: bool, limit: u64) -> pb::LogTask {
     let query = "{app=~\".+\"}".to_owned();
-    pb::LogTask { query, from_ns: WINDOW, to_ns: WINDOW + 14_400 * SECOND, limit, backward, bytes_max: 0 }
+    pb::LogTask { query, from_ns: WINDOW, to_ns: WINDOW + 14_400 * SECOND, limit, backward, ..Default::default() }
 }
 
 /// Returns `(stream, time, line)` of all entries, grouped by stream and in result order within each.

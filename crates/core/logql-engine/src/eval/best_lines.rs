@@ -9,6 +9,7 @@ use skald_model::{Direction, Labels, Rows};
 use super::{
     columns::Columns,
     log_params::{LogParams, directed},
+    table::Table,
 };
 use crate::entries::{LogEntries, Row};
 
@@ -37,6 +38,8 @@ pub(super) struct BestLines {
     columns: Columns,
     account: Account,
     charged: usize,
+    /// Number of entries from tables so far.
+    table_rows: u64,
 }
 
 /// A buffered line. In backward queries its timestamp and arrival are inverted.
@@ -71,6 +74,7 @@ impl BestLines {
             columns: Columns::default(),
             account,
             charged: 0,
+            table_rows: 0,
         }
     }
 
@@ -117,14 +121,41 @@ impl BestLines {
         }
         let row = self.columns.add(timestamp, arrival, passed);
         self.candidates.push(Candidate { stream_hash, row_hash, row });
-        let capacity = self.capacity();
-        if self.candidates.len() >= capacity.saturating_add(EXCESS_MIN.max(capacity / 4)) {
+        if self.is_overfull() {
             self.sort_and_truncate()?;
         }
         if self.bytes() > self.charged + UNCHARGED_MAX {
             self.charge()?;
         }
         Ok(())
+    }
+
+    /// Adds the entries of a table, as a batch of their own.
+    ///
+    /// # Errors
+    /// Same as [`BestLines::add`].
+    pub(super) fn add_table(&mut self, Table { entries, stream_hashes }: Table) -> Result<(), QueryError> {
+        skald_job::spend(entries.bytes());
+        for (mut row, stream_hash) in self.columns.append(entries).zip(stream_hashes) {
+            if self.params.direction == Direction::Backward {
+                (row.timestamp, row.arrival) = (!row.timestamp, !row.arrival);
+            }
+            // Lines with equal cells are no duplicates, so a number stands in for the hash of the line.
+            self.table_rows += 1;
+            let candidate = Candidate { stream_hash, row_hash: self.table_rows, row };
+            if self.worst.is_none_or(|worst| candidate.sort_key() <= worst) {
+                self.candidates.push(candidate);
+            }
+        }
+        if self.is_overfull() {
+            self.sort_and_truncate()?;
+        }
+        self.end_batch()
+    }
+
+    fn is_overfull(&self) -> bool {
+        let capacity = self.capacity();
+        self.candidates.len() >= capacity.saturating_add(EXCESS_MIN.max(capacity / 4))
     }
 
     /// Ends a batch and updates the bound for rejecting lines.

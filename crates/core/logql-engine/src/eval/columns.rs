@@ -65,6 +65,26 @@ impl Columns {
         Row { timestamp, arrival, line, line_len, values, values_len, ends, names: names_number, stream }
     }
 
+    /// Adds all of `entries`, and returns their rows.
+    pub(super) fn append(&mut self, entries: LogEntries) -> impl Iterator<Item = Row> + use<> {
+        let (line, values, ends) = (self.lines.len(), self.values.len(), self.ends.len());
+        let names = self.names.len() as u32;
+        self.lines.extend_from_slice(&entries.lines);
+        self.values.push_str(&entries.values);
+        self.ends.extend(entries.ends);
+        self.tables += entries.names.iter().map(LabelNames::heap_bytes).sum::<usize>();
+        self.names.extend(entries.names);
+        let streams: Vec<u32> = entries.streams.into_iter().map(|stream| self.stream_number(stream)).collect();
+        entries.rows.into_iter().map(move |row| Row {
+            line: line + row.line,
+            values: values + row.values,
+            ends: ends + row.ends,
+            names: names + row.names,
+            stream: streams[row.stream as usize],
+            ..row
+        })
+    }
+
     /// Returns the index of the stream formed by a line's visible stream labels.
     fn stream(&mut self, base: &BaseLabels<'_>, labels: &RowLabels, names: &Names) -> u32 {
         let visible = || labels.stream_pairs(base).map(|(name, _)| name);
@@ -115,7 +135,8 @@ impl Columns {
         const SMALL: usize = 16 << 10;
         /// Larger columns are compacted sooner, so that a result can fill half of a query's budget.
         const LARGE: usize = 8 << 20;
-        let used: usize = rows.map(|row| row.line_len as usize + row.values_len as usize).sum();
+        let ends_bytes = |row: &Row| self.names[row.names as usize].texts.len() * size_of::<u32>();
+        let used: usize = rows.map(|row| row.line_len as usize + row.values_len as usize + ends_bytes(row)).sum();
         let needed = used.max(self.compacted);
         self.bytes() > SMALL.max(needed + needed.min(LARGE.max(needed / 2)))
     }

@@ -16,6 +16,7 @@ use skald_model::{Direction, Rows, Timestamp};
 use super::{
     best_lines::BestLines,
     log_params::{LogParams, directed},
+    table::Table,
 };
 use crate::entries::LogEntries;
 
@@ -110,6 +111,14 @@ impl LogEvaluator {
             self.best.clear_name_cache();
         }
         self.best.end_batch()
+    }
+
+    /// Takes entries within the range that have passed the stages already.
+    ///
+    /// # Errors
+    /// Same as [`LogEvaluator::push`].
+    pub fn push_table(&mut self, table: Table) -> Result<(), QueryError> {
+        self.best.add_table(table)
     }
 
     /// Processes the rows of `run` in the order of `selected`.

@@ -16,8 +16,8 @@ use skald_logql::{
     budget::{Account, Budget},
     pipeline::{Passed, Program, runs},
     row::{NameId, Names, label_hash},
-    stage::{Needed, unwrap::convert},
-    syntax::ast::{Conversion, LabelFormatSource, LogExpr, NameOrMatcher, Stage},
+    stage::{Needed, unwrap::quantity},
+    syntax::ast::{LabelFormatSource, LogExpr, NameOrMatcher, Stage},
 };
 use skald_model::{Direction, Labels, LinePosition, Pick, RankOrder, Ranking, Rows, STREAM_SHARD_LABEL, Timestamp};
 
@@ -334,12 +334,14 @@ fn lists(items: &[NameOrMatcher], name: &str, value: &str) -> bool {
 
 /// Maps a number, duration or size to an integer that is smaller for larger values.
 fn value_rank(text: &str) -> Option<u128> {
-    let conversions = [Conversion::Number, Conversion::Duration, Conversion::Bytes];
-    let value = conversions.into_iter().find_map(|kind| convert(kind, text).ok()).filter(|value| !value.is_nan())?;
-    let Number { rounded, remainder } = Number::new(text, value);
-    let high = if rounded.is_sign_negative() { rounded.to_bits() } else { i64::MAX as u64 - rounded.to_bits() };
+    let Number { rounded, remainder } = Number::new(text, quantity(text)?);
     let low = i16::MAX.abs_diff(remainder);
-    Some((u128::from(high) << u16::BITS) | u128::from(low))
+    Some((u128::from(float_rank(rounded)) << u16::BITS) | u128::from(low))
+}
+
+/// Maps a float to an integer that is smaller for larger values.
+pub(super) fn float_rank(value: f64) -> u64 {
+    if value.is_sign_negative() { value.to_bits() } else { i64::MAX as u64 - value.to_bits() }
 }
 
 /// Returns a hash that all copies of a row share, even if one has a demoted label among its metadata.

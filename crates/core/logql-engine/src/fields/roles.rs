@@ -66,6 +66,8 @@ pub(super) enum Sample {
     Length,
     /// The value of the label that is [`Role::Sampled`].
     Value(Conversion),
+    /// The same, as a number, a duration or a size.
+    Quantity,
 }
 
 /// A parser that is matched against the text of a shape.
@@ -106,6 +108,8 @@ pub struct FieldPlan {
     pub(super) sample: Sample,
     /// See [`QueryProfile::separates_streams`].
     pub(super) separates_streams: bool,
+    /// True if it describes the line alone, as if rows had neither stream labels nor metadata.
+    pub(super) ignores_labels: bool,
     /// All readers of the plan share it, and so the analysis of each page.
     pub(super) profile: OnceLock<Arc<QueryProfile>>,
 }
@@ -124,6 +128,17 @@ impl FieldPlan {
         kept: Option<&[String]>,
     ) -> Option<Self> {
         Pass::at(aggregation, grouping, kept).run(&aggregation.range.selector)
+    }
+
+    /// Returns the plan for the labels `keyed` of the rows that pass `log`, with the label `ranked` as their sample.
+    pub(crate) fn of_labels(log: &LogExpr, keyed: &[String], ranked: Option<&str>) -> Option<Self> {
+        Pass::at_labels(keyed, ranked).run(log)
+    }
+
+    /// Returns the plan for the fields `names` of stored lines. Examples have all values of a field that is not keyed.
+    pub(crate) fn of_line_fields(names: &[String]) -> Option<Self> {
+        let log = LogExpr { matchers: Vec::new(), stages: vec![Stage::Fields(Vec::new())] };
+        Some(Self { ignores_labels: true, ..Self::of_labels(&log, names, None)? })
     }
 
     /// Returns the stages that are left for the examples of groups, whose rows have passed the filters on stored lines.
@@ -209,7 +224,8 @@ impl FieldPlan {
         MetadataUse { role, test: self.test_of(name, &[]), is_only_source: sources.count() == 0 }
     }
 
-    fn key_of(&self, name: &str) -> Option<usize> {
+    /// Returns the number of a keyed label.
+    pub(crate) fn key_of(&self, name: &str) -> Option<usize> {
         self.keyed.iter().position(|keyed| keyed == name)
     }
 

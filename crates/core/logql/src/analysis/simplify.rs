@@ -16,6 +16,15 @@ pub fn filters_of(log: &LogExpr) -> LogExpr {
     filters.filtering()
 }
 
+/// Like [`filters_of`], but the rows keep their values of `labels`.
+pub fn for_labels(log: &LogExpr, labels: &[String]) -> LogExpr {
+    let mut used = Used { labels: Some(BTreeSet::new()), line: false, fails_on_error: false };
+    labels.iter().for_each(|label| used.add(label));
+    let mut log = log.clone();
+    simplify(&mut log.stages, used);
+    log
+}
+
 /// Returns an equivalent of `aggregation`, given that `grouping` identifies its series.
 pub fn simplified(aggregation: &RangeAggregation, grouping: Option<&Grouping>) -> RangeAggregation {
     let line = matches!(aggregation.op, RangeOp::BytesOverTime | RangeOp::BytesRate);

@@ -1,6 +1,6 @@
 //! `| unwrap label`: converts a label's text to the sample value.
 
-use skald_go_compat::{bytes, duration};
+use skald_go_compat::{bytes, cast::parse_float, duration};
 
 use super::{LabelFilterExec, label_filter::read_number};
 use crate::{
@@ -42,6 +42,14 @@ impl UnwrapExec {
         });
         self.filters.iter().all(|filter| filter.matches(base, labels)).then_some(value)
     }
+}
+
+/// Converts a number, or else a duration, or else a size. Rankings compare values in this way.
+pub fn quantity(text: &str) -> Option<f64> {
+    // The message of an error would cost more than converting a duration.
+    let number = parse_float(text).map(|_| Conversion::Number);
+    let mut conversions = number.into_iter().chain([Conversion::Duration, Conversion::Bytes]);
+    conversions.find_map(|conversion| convert(conversion, text).ok()).filter(|value| !value.is_nan())
 }
 
 /// Converts `text` to a number.

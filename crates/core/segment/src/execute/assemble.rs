@@ -18,7 +18,18 @@ impl PageRead {
         selection: &Selection,
         lines: LineColumn,
     ) -> Result<Rows, SegmentError> {
-        let mut rows = self.assemble(selection, lines, self.metadata(fetched, |_| true)?)?;
+        self.rows_with(fetched, selection, lines, |_| true)
+    }
+
+    /// Like [`PageRead::whole_rows`], with only the `selected` keys of metadata.
+    pub(crate) fn rows_with(
+        &self,
+        fetched: Fetched<'_>,
+        selection: &Selection,
+        lines: LineColumn,
+        selected: impl Fn(&str) -> bool,
+    ) -> Result<Rows, SegmentError> {
+        let mut rows = self.assemble(selection, lines, self.metadata(fetched, selected)?)?;
         if let Some(chunk) = self.chunk(Column::Arrivals) {
             let all = self.numbers(chunk, fetched)?;
             rows.arrivals = selection.rows().iter().map(|&row| all[row as usize] as u64).collect();

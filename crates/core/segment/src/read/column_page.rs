@@ -1,8 +1,8 @@
-//! A page with all its columns at hand, for a survey that may read any of them.
+//! A page with all its columns at hand, for a survey or a table that may read any of them.
 
 use std::collections::HashSet;
 
-use skald_model::{FieldReader, GroupedRows, LineCondition, Rows, StreamRun, ValueSink};
+use skald_model::{FieldReader, GroupedRows, LineColumn, LineCondition, Rows, StreamRun, ValueSink};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{
@@ -49,6 +49,14 @@ impl ColumnPage<'_> {
     /// As [`PageRead::decode`].
     pub fn rows(&mut self) -> Result<Rows, SegmentError> {
         self.source.rows(&mut self.fields, &self.selection)
+    }
+
+    /// Returns the selected rows with empty lines, and with only the `selected` keys of metadata.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    pub fn rows_without_lines(&self, selected: impl Fn(&str) -> bool) -> Result<Rows, SegmentError> {
+        self.read.rows_with(self.source.fetched, &self.selection, LineColumn::blank(self.selection.len()), selected)
     }
 
     fn fail(&self, fault: Fault) -> SegmentError {

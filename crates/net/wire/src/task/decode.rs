@@ -80,9 +80,10 @@ impl TryFrom<pb::PickTask> for PickTask {
 
 impl From<pb::LogTask> for LogTask {
     fn from(message: pb::LogTask) -> Self {
-        let pb::LogTask { query, from_ns, to_ns, limit, backward, bytes_max } = message;
+        let pb::LogTask { query, from_ns, to_ns, limit, backward, bytes_max, columns } = message;
         let direction = if backward { Direction::Backward } else { Direction::Forward };
-        Self { query, range: requested_range(from_ns, to_ns), limit, direction, bytes_max: NonZeroU64::new(bytes_max) }
+        let (range, bytes_max) = (requested_range(from_ns, to_ns), NonZeroU64::new(bytes_max));
+        Self { query, range, limit, direction, bytes_max, columns }
     }
 }
 

@@ -24,10 +24,10 @@ impl From<Task> for pb::QueryTask {
 }
 
 fn log(task: LogTask) -> pb::LogTask {
-    let LogTask { query, range: (from, to), limit, direction, bytes_max } = task;
+    let LogTask { query, range: (from, to), limit, direction, bytes_max, columns } = task;
     let backward = direction == Direction::Backward;
     let bytes_max = bytes_max.map_or(0, u64::from);
-    pb::LogTask { query, from_ns: from.0, to_ns: to.0, limit, backward, bytes_max }
+    pb::LogTask { query, from_ns: from.0, to_ns: to.0, limit, backward, bytes_max, columns }
 }
 
 fn pick(task: PickTask) -> pb::PickTask {

@@ -64,8 +64,11 @@ async fn read(attempt: Arc<Attempt>, query: LogQuery) -> Result<LogConsumer, Fai
 
 impl Consumer for LogConsumer {
     fn consume(&mut self, batch: Batch<'_>, time_slice: &TimeSlice) -> Result<(), Failure> {
-        let Batch::Rows(rows) = batch else { return Err(Batch::unrequested()) };
-        in_chunks(&rows, time_slice, |rows| self.evaluator.push(rows))?;
+        match batch {
+            Batch::Rows(rows) => in_chunks(&rows, time_slice, |rows| self.evaluator.push(rows))?,
+            Batch::Table(table) => self.evaluator.push_table(table)?,
+            _ => return Err(Batch::unrequested()),
+        }
         if let Some(bound) = self.evaluator.bound() {
             self.horizon.set(bound);
         }

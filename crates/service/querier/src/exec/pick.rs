@@ -1,8 +1,9 @@
-//! Pick tasks: a scan of all rows, of which a [`Picker`] keeps a few.
+//! Pick tasks: a scan of all rows, of which a [`Picker`] keeps a few. A ranking gives it only the rows that may win.
 
 use std::sync::Arc;
 
 use skald_logql_engine::{LogParams, eval::Picker};
+use skald_model::Pick;
 use skald_server::TimeSlice;
 use skald_wire::{pb, task::PickTask};
 
@@ -10,15 +11,25 @@ use super::{log::encode, run_phases};
 use crate::{
     cpu::in_chunks,
     error::Failure,
-    snapshot::{AllRows, Attempt, Batch, Consumer, Scope, Snapshot},
+    snapshot::{AllRows, Attempt, Batch, Consumer, RankedRequest, Scope, Snapshot},
 };
 
+/// A compiled pick task.
+struct PickQuery {
+    scope: Scope,
+    ranked: Option<RankedRequest>,
+    picker: Picker,
+}
+
 /// Runs a pick task.
+///
+/// # Errors
+/// [`Failure::TooLarge`] if a ranking may have to read more than `bytes_max`.
 pub(crate) async fn pick(attempt: &Arc<Attempt>, task: &PickTask) -> Result<pb::LogOutcome, Failure> {
     run_phases(attempt, task.clone(), compile, read, finish).await
 }
 
-fn compile(attempt: &Attempt, task: PickTask) -> Result<Option<(Scope, Picker)>, Failure> {
+fn compile(attempt: &Attempt, task: PickTask) -> Result<Option<PickQuery>, Failure> {
     let PickTask { log, pick, context_filters } = task;
     let filters = skald_logql::parse_log_task(&format!("{{}}{context_filters}"))?.stages;
     let expr = skald_logql::parse_log_task(&log.query)?;
@@ -26,15 +37,23 @@ fn compile(attempt: &Attempt, task: PickTask) -> Result<Option<(Scope, Picker)>,
     let (start, end) = scope.range();
     let limit = usize::try_from(log.limit).unwrap_or(usize::MAX);
     let params = LogParams { start, end, direction: log.direction, limit, interval_ns: 0 };
+    let ranked = match &pick {
+        Pick::Ranked(ranking) => Some(RankedRequest::new(attempt, &scope, ranking, params, log.bytes_max)),
+        Pick::HashedFrom(_) | Pick::Near { .. } => None,
+    };
     let picker =
         Picker::with_optimizations(expr, pick, filters, params, attempt.now, &attempt.budget, attempt.optimizations())?;
     // The picker may also need rows that the filters drop.
     let scope = Scope::of_rows(attempt, Arc::new(picker.query().clone()), (start, end));
-    Ok(scope.map(|scope| (scope, picker)))
+    Ok(scope.map(|scope| PickQuery { scope, ranked, picker }))
 }
 
-async fn read(attempt: Arc<Attempt>, (scope, picker): (Scope, Picker)) -> Result<Picker, Failure> {
-    Snapshot::open(&attempt, scope, AllRows::WHOLE).await?.scan_whole(picker).await
+async fn read(attempt: Arc<Attempt>, PickQuery { scope, ranked, picker }: PickQuery) -> Result<Picker, Failure> {
+    let snapshot = Snapshot::open(&attempt, scope, AllRows::WHOLE).await?;
+    match ranked {
+        Some(request) => snapshot.read_ranked(request, picker).await,
+        None => snapshot.scan_whole(picker).await,
+    }
 }
 
 impl Consumer for Picker {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use skald_copies::{Overlaps, RetryFilter};
-use skald_logql_engine::RowCounts;
+use skald_logql_engine::{RowCounts, eval::Table};
 use skald_model::{GroupedRows, Labels, Rows, RowsBuilder, Timestamp};
 use skald_planner::Counter;
 use skald_runtime::spawn_roaming;
@@ -41,6 +41,8 @@ pub(crate) enum Batch<'a> {
     Stubs(Rows),
     /// The rows of a page, grouped for each of the selectors of a scan from position `first` on.
     Groups { first: usize, groups: Vec<GroupedRows> },
+    /// Rows that have passed the stages of a log query, with only the cells of its columns.
+    Table(Table),
     /// Rows that were counted in an index: one placeholder in `rows` for each group, and the group's size.
     Counts { rows: &'a Rows, counts: &'a [RowCounts] },
 }

@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | `scan` | all rows, in any order and in their cheapest form | metric queries |
 //! | `ordered` | rows in one direction, until a limit is filled | log queries |
+//! | `ranked` | the rows that may win a ranking | `top`, `bottom`, `first`, `last` |
 //! | `sample` | as many rows as fit a budget | surveys |
 //! | `listing` | streams, with their estimated sizes or labels | stream listings |
 //! | `counts` | streams, with each row counted once | statistics |
@@ -12,10 +13,12 @@
 //! `unread` takes them through the portions that no summary has answered.
 
 mod column_filter;
+mod column_labels;
 pub(super) mod counts;
 pub(super) mod listing;
 mod listing_bounds;
 pub(super) mod ordered;
+pub(super) mod ranked;
 pub(super) mod sample;
 pub(super) mod scan;
 mod unread;

@@ -48,6 +48,7 @@ async fn read(hub: &TailHub, tenant: &TenantId, params: &TailParams) -> Result<L
         limit: params.limit,
         direction: Direction::Backward,
         bytes_max: None,
+        columns: Vec::new(),
     };
     let (outcome, _) = hub.executor.run(tenant, |attempt| async move { exec::log(&attempt, task).await }).await;
     LogEntries::decode(&outcome?.entries).ok_or_else(|| Failure::internal("malformed log entries"))

@@ -3,11 +3,13 @@
 //! A run fails unless it has reached every ordered pair of stage kinds, every fast path and every column encoding.
 //! `SKALD_TEST_SEED` and `SKALD_TEST_LONG` choose other and more rows.
 //!
+//! - `columns`: more rankings, and the cells of tables.
 //! - `data`: the rows of a seed.
 //! - `layouts`: the same rows in memory, flushed and merged.
 //! - `query`: a query as a task, and the comparison of its answers.
 //! - `surveys`: the detected fields and the contrast of a log query.
 
+mod columns;
 mod data;
 mod layouts;
 mod query;
@@ -34,6 +36,8 @@ const EXTRA_DATA_SETS_MAX: u64 = 90;
 const QUERIES_EACH: usize = 30;
 /// Number of the log queries of each data set that are surveyed too.
 const SURVEYS_EACH: usize = 2;
+/// Number of them that are also read as a table.
+const TABLES_EACH: usize = 4;
 /// A run ends after this many differences.
 const FAILURES_MAX: usize = 12;
 
@@ -71,7 +75,8 @@ impl Tally {
             assert_eq!(Mark::take().find(|mark| !mark.is_encoding()), None, "without optimisations: {query}");
             queries.push((query, plain));
         }
-        for query in Query::of_grafana(&data.visible, &mut Random::new(seed)) {
+        let rankings = columns::rankings(&data.visible, &mut Random::new(seed));
+        for query in Query::of_grafana(&data.visible, &mut Random::new(seed)).into_iter().chain(rankings) {
             let plain = query.run(&layouts[0].1, Optimizations::Off).await;
             queries.push((query, plain));
         }
@@ -86,6 +91,15 @@ impl Tally {
             Query::Log(request, log) => Some((request, log.clone())),
             Query::Metric(..) => None,
         });
+        let unranked = logs.clone().filter(|(_, log)| log.clone().take_result_stage().is_none());
+        let tables = unranked.map(|(request, log)| (*request, log)).take(TABLES_EACH);
+        for table in tables.chain(columns::plain_logs(&data.visible, &mut random)) {
+            match columns::check_table(table, &data.visible, &layouts, &mut random).await {
+                Ok(true) => *self.marks.entry(Mark::TableCells).or_default() += 1,
+                Ok(false) => {}
+                Err(failure) => self.failures.push(format!("seed {seed}: table of {failure}")),
+            }
+        }
         for (number, (request, mut log)) in logs.take(SURVEYS_EACH).enumerate() {
             // Only a query whose stages leave the labels alone is surveyed in columns.
             while number == 0 && !log.only_selects() {

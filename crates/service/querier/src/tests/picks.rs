@@ -4,7 +4,7 @@ use skald_logql_engine::LogEntries;
 use skald_model::Labels;
 use skald_wire::pb::pick_task::Pick;
 
-use super::*;
+use super::{fakes::PAGE_BYTES, *};
 
 #[tokio::test]
 async fn picks_see_each_row_once_with_its_arrival() {
@@ -23,5 +23,95 @@ async fn picks_see_each_row_once_with_its_arrival() {
         let entries = LogEntries::decode(&outcome.entries).unwrap();
         let lines: Vec<_> = entries.iter().map(|entry| String::from_utf8_lossy(entry.line())).collect();
         assert_eq!(lines, expect.map(|i| format!("n={i}")).collect::<Vec<_>>(), "{stages}");
+    }
+}
+
+/// Returns a querier with these folded `lines` in many pages. Every `tied` lines share a timestamp.
+async fn folded(lines: impl Iterator<Item = String>, tied: i64) -> World {
+    PAGE_BYTES.set(16 << 10);
+    let stored = (0..).zip(lines).map(|(i, line): (i64, _)| {
+        (row(["a", "b", "c"][i as usize % 3], WINDOW + i / tied * SECOND, i as u64 + 1, &line), vec![Location::Folded])
+    });
+    World::new(&stored.collect::<Vec<_>>()).await
+}
+
+async fn entries(world: &World, task: Task, no_optimizations: bool) -> LogEntries {
+    let task = Some(pb::QueryTask { task: Some(task) });
+    let request = pb::ExecuteRequest { tenant: fakes::TENANT.into(), task, no_optimizations, ..Default::default() };
+    let Some(Outcome::Log(outcome)) = world.send(request).await.outcome else { panic!("not a log outcome") };
+    LogEntries::decode(&outcome.entries).unwrap()
+}
+
+fn ranking(log: pb::LogTask, label: &str, descending: bool, count: u32, per: &[&str]) -> Task {
+    let per = per.iter().map(|&name| name.into()).collect();
+    let log = Some(pb::LogTask { query: "{app=~`.+`} | json".into(), ..log });
+    let pick = Some(Pick::Ranked(pb::Ranking { label: label.into(), descending, count, per }));
+    Task::Pick(pb::PickTask { log, pick, ..Default::default() })
+}
+
+fn request_line(i: u64) -> String {
+    let mixed = ["2", "1.5s", "3KB", "NaN", "", "-0", "0", "x", "1e3", "\\u0039000", "-Inf"][(i * 7 % 11) as usize];
+    let (large, status, user) = ((1 << 60) + i * 77 % 200, 200 + i % 2, i * 13 % 700);
+    let took = i * 7919 % 3000;
+    format!(r#"{{"i":{i},"took":"{took}ms","large":{large},"status":{status},"mixed":"{mixed}","user":"u{user}"}}"#)
+}
+
+#[tokio::test]
+async fn columns_choose_the_same_winners_among_ties_and_large_numbers() {
+    for tied in [1, 500] {
+        let world = folded((0..1500).map(request_line), tied).await;
+        for label in ["", "took", "large", "status", "mixed"] {
+            for (count, per, limit) in [(5, &[][..], 5), (2, &["status", "app"], 100), (1, &["user"], 20)] {
+                for (descending, backward) in [(false, false), (true, false), (true, true)] {
+                    let task = ranking(log_task(backward, limit), label, descending, count, per);
+                    let expect = entries(&world, task.clone(), true).await;
+                    assert!(expect.len() >= 5);
+                    assert!(entries(&world, task.clone(), false).await.encode() == expect.encode(), "{task:?}");
+                }
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_ranking_counts_each_row_once_and_less_towards_its_size() {
+    let world = folded((0..3000).map(request_line), 1).await;
+    let task = |bytes_max| ranking(pb::LogTask { bytes_max, ..log_task(true, 3) }, "took", true, 3, &[]);
+    let stats = world.stats(task(20_000)).await;
+    assert_eq!((stats.rows, stats.rows_from_columns), (3000, 3000));
+    assert!(matches!(world.run(task(2_000)).await, Outcome::Shards(_)));
+    // Rows that a delete request may hide are restored, and the hidden ones displace no others.
+    world.delete("{app=~`.+`} |~ `\"299.ms`", WINDOW, WINDOW + 3000 * SECOND);
+    assert!(matches!(world.run(task(20_000)).await, Outcome::Shards(_)));
+    let (winners, took) = (entries(&world, task(0), false).await, ["took".to_owned()]);
+    let mut cells = Vec::from_iter(winners.iter().flat_map(|entry| entry.cells(&took)));
+    cells.sort();
+    assert_eq!(cells, ["2987ms", "2988ms", "2989ms"]);
+}
+
+#[tokio::test]
+async fn cells_from_columns_keep_their_text_and_equal_ones_stay_apart() {
+    let forms = [
+        (r#"{"a":0.010,"b":"x\""}"#.to_owned(), ["0.010", "x\""]),
+        (r#"{"a":[1,"two"],"b":""}"#.into(), ["1, two", ""]),
+        (r#"{"a":"first","b":null,"a":"again"}"#.into(), ["first, again", ""]),
+        (r#"{"b":"outer","log":"a=1 b=inner"}"#.into(), ["1", "outer, inner"]),
+        (r#"{"a":"alone","a":["more"]}"#.into(), ["alone, more", ""]),
+        ("a=007 b=\"y z\" a=8".into(), ["007, 8", "y z"]),
+        ("no fields".into(), ["", ""]),
+    ];
+    let form = |i: usize| &forms[i / 9 % forms.len()];
+    let line = |i| match form(i).0.strip_suffix('}') {
+        Some(members) => format!("{members},\"i\":{i}}}"),
+        None => format!("{} i={i}", form(i).0),
+    };
+    let world = folded((0..1800).map(line), 9).await;
+    let columns = vec!["a".to_owned(), "b".to_owned()];
+    let task = Task::Log(pb::LogTask { columns: columns.clone(), ..log_task(false, 5000) });
+    let table = entries(&world, task, false).await;
+    assert_eq!(table.len(), 1800);
+    for (i, entry) in table.iter().enumerate() {
+        assert_eq!(Vec::from_iter(entry.cells(&columns)), form(i).1, "{}", line(i));
+        assert!(entry.stream().is_empty(), "{} was restored", line(i));
     }
 }

@@ -34,7 +34,7 @@ impl Consumer for Recorder {
     fn consume(&mut self, batch: Batch<'_>, _: &TimeSlice) -> Result<(), Failure> {
         match batch {
             Batch::Rows(rows) | Batch::Stubs(rows) => self.0.extend(rows.timestamps.iter()),
-            Batch::Groups { .. } | Batch::Counts { .. } => return Err(Batch::unrequested()),
+            Batch::Groups { .. } | Batch::Counts { .. } | Batch::Table(_) => return Err(Batch::unrequested()),
         }
         Ok(())
     }

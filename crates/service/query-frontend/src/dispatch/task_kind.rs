@@ -50,7 +50,7 @@ impl TaskKind for LogTask {
 }
 
 impl TaskKind for PickTask {
-    type Output = pb::LogOutcome;
+    type Output = Limited<pb::LogOutcome>;
 
     fn into_task(self) -> Task {
         Task::Pick(self)
@@ -65,10 +65,12 @@ impl TaskKind for PickTask {
     }
 
     fn join(&self, parts: Vec<TenantOutput<Self::Output>>) -> Result<Self::Output, QueryError> {
-        // A cursor asks one tenant at a time.
-        let next_hash = parts.iter().find_map(|(_, outcome)| outcome.next_hash);
-        // The caller ranks the lines before it applies the limit.
-        Ok(pb::LogOutcome { next_hash, ..join::logs(&LogTask { limit: u64::MAX, ..self.log.clone() }, parts)? })
+        join::limited(parts, |parts| {
+            // A cursor asks one tenant at a time.
+            let next_hash = parts.iter().find_map(|(_, outcome)| outcome.next_hash);
+            // The caller ranks the lines before it applies the limit.
+            Ok(pb::LogOutcome { next_hash, ..join::logs(&LogTask { limit: u64::MAX, ..self.log.clone() }, parts)? })
+        })
     }
 }
 

@@ -47,7 +47,14 @@ impl MetadataHint {
             Ok(probe.to_string())
         });
         let (query, range) = (writing.await.ok()?, (from.max(to.saturating_sub(DAY_NS)), to));
-        let task = LogTask { query, range, limit: 1, direction: Direction::Backward, bytes_max: Some(BYTES_MAX) };
+        let task = LogTask {
+            query,
+            range,
+            limit: 1,
+            direction: Direction::Backward,
+            bytes_max: Some(BYTES_MAX),
+            columns: Vec::new(),
+        };
         let request = request.with_own_read_limit().without_ticket();
         let done = tokio::time::timeout(TIMEOUT, dispatcher.run(&request, task)).await.ok()?.ok()?;
         let Limited::Complete(outcome) = done.0 else { return None };

@@ -245,7 +245,19 @@ impl<'a> Inquiry<'a> {
         let mut log = log.clone();
         log.stages.retain(|stage| !matches!(stage, Stage::Result(_)));
         let (query, direction) = (log.to_string(), Direction::Backward);
-        (log, RangeRequest { query, start_ns, end_ns, step_ns: DAY_NS, interval_ns: 0, limit, direction })
+        (
+            log,
+            RangeRequest {
+                query,
+                start_ns,
+                end_ns,
+                step_ns: DAY_NS,
+                interval_ns: 0,
+                limit,
+                direction,
+                columns: Vec::new(),
+            },
+        )
     }
 
     /// Returns the values of the label `name` in the matching streams, or their label names if it is empty.

@@ -201,6 +201,7 @@ async fn add_instant(
     let task = PickTask { log, pick: Pick::HashedFrom(from.hash), context_filters: String::new() };
     let (outcome, cost) = dispatcher.run(request, task).await?;
     page.stats.add(&cost);
+    let outcome = outcome.complete()?;
     let next = match outcome.next_hash {
         Some(hash) => Within { hash, ..from },
         None => Within { tenant: from.tenant + 1, hash: 0 },

@@ -66,12 +66,16 @@ impl Export {
     pub(crate) async fn start(
         dispatcher: Arc<Dispatcher>,
         mut request: RequestContext,
-        query: LinesQuery,
+        mut query: LinesQuery,
         format: Format,
     ) -> Result<Self, QueryError> {
         let RangeRequest { start_ns, end_ns, direction, .. } = query.range;
         check_size(&dispatcher, &request, vec![inspect::log_selection(&query.expr, start_ns, end_ns)]).await?;
         Arc::make_mut(&mut request.limits).max_query_bytes_read = ByteSize(0);
+        // Rankings and `context` need the labels of their lines.
+        if let (Format::Table(columns, ..), None) = (&format, &query.stage) {
+            query.range.columns = columns.for_queriers();
+        }
         let (cursor, sizing) = (Cursor::first(direction), Sizing::new(&query));
         Ok(Self { dispatcher, request, query, format, cursor, sizing, unsent: None, announced: None })
     }

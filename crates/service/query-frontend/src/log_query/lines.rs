@@ -94,7 +94,7 @@ pub(crate) async fn read_lines(
     let mut page = Page::default();
     if let Some(ResultStage::Ranked(ranking)) = &query.stage {
         check_size(dispatcher, request, vec![inspect::log_selection(expr, range.start_ns, range.end_ns)]).await?;
-        page.parts.push(ranked_lines(dispatcher, request, &range, ranking, part.limit, &mut page.stats).await?);
+        page.parts.push(ranked_lines(dispatcher, request, &range, expr, ranking, part.limit, &mut page.stats).await?);
         dispatcher.close(&mut page.stats, started);
     } else if let Some(cursor) = cursor {
         page = read_page(dispatcher, request, &range, expr, cursor).await?;
@@ -120,6 +120,7 @@ async fn ranked_lines(
     dispatcher: &Dispatcher,
     request: &RequestContext,
     range: &RangeRequest,
+    expr: &LogExpr,
     ranking: &Ranking,
     wanted: u64,
     stats: &mut Stats,
@@ -127,7 +128,7 @@ async fn ranked_lines(
     let limit = range.limit;
     // One more line tells whether groups are left out.
     let range = RangeRequest { limit: limit + u64::from(!ranking.per.is_empty()), ..range.clone() };
-    let mut lines = run_ranking(dispatcher, request, &range, ranking, stats).await?;
+    let mut lines = run_ranking(dispatcher, request, &range, expr, ranking, stats).await?;
     if lines.len() as u64 > limit {
         let excess = format!("the groups of per have more than {limit} lines");
         if wanted > limit {

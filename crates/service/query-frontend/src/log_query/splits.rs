@@ -26,7 +26,7 @@ const SPACED_PAGE: u64 = 1000;
 const LOG_BYTES_MAX: NonZeroU64 = NonZeroU64::new(600 << 20).expect("not zero");
 
 /// Read limit of a log task that spans several days, or runs ahead. More is worth spreading over queriers.
-const RUN_BYTES_MAX: NonZeroU64 = NonZeroU64::new(64 << 20).expect("not zero");
+pub(super) const RUN_BYTES_MAX: NonZeroU64 = NonZeroU64::new(64 << 20).expect("not zero");
 
 /// Usual number of a querier's slots. One log task keeps several cores busy, so a search needs only one for each querier.
 const SLOTS_PER_QUERIER: usize = 4;
@@ -228,5 +228,6 @@ pub(crate) fn task_for(range: &RangeRequest, split: TimeRange) -> LogTask {
         limit: range.limit,
         direction: range.direction,
         bytes_max: None,
+        columns: range.columns.clone(),
     }
 }

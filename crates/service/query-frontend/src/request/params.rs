@@ -27,6 +27,8 @@ pub(crate) struct RangeRequest {
     pub(crate) interval_ns: i64,
     pub(crate) limit: u64,
     pub(crate) direction: Direction,
+    /// See [`LogTask::columns`](skald_wire::task::LogTask::columns). Only an export sets them.
+    pub(crate) columns: Vec<String>,
 }
 
 /// Parameters of `query`.
@@ -70,12 +72,13 @@ impl RangeRequest {
             return Err(QueryError::bad_request("interval must be >= 0"));
         }
         let query = params.get("query").to_owned();
-        Ok(Self { query, start_ns, end_ns, step_ns, interval_ns, limit, direction })
+        Ok(Self { query, start_ns, end_ns, step_ns, interval_ns, limit, direction, columns: Vec::new() })
     }
 
     /// Creates a log query of the frontend's own.
     pub(crate) fn of_lines(query: String, (from, to): TimeRange, limit: u64, direction: Direction) -> Self {
-        Self { query, start_ns: from.0, end_ns: to.0, step_ns: SECOND_NS, interval_ns: 0, limit, direction }
+        let (start_ns, end_ns) = (from.0, to.0);
+        Self { query, start_ns, end_ns, step_ns: SECOND_NS, interval_ns: 0, limit, direction, columns: Vec::new() }
     }
 
     /// Returns the times of a log query. Equal ends stand for one instant.
@@ -228,6 +231,7 @@ mod tests {
             interval_ns: 0,
             limit: 100,
             direction: Direction::Backward,
+            columns: Vec::new(),
         };
         assert_eq!(request, expect);
         // An end in the future does not move the start there.

@@ -5,7 +5,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 use skald_logql::{Budget, demoted};
 use skald_logql_engine::eval::Picker;
-use skald_wire::task::{LogTask, PickTask};
+use skald_wire::task::{LogTask, PickTask, TooLarge};
 
 use super::*;
 
@@ -142,6 +142,65 @@ async fn top_ranks_by_value_across_splits() {
     for (stages, expect) in [("| top 1 by took", "no line has a number"), ("| top 5001 by took", "(5001 > 5000)")] {
         let (_, body) = world.whole(&uri("query_range", stages, ""), &[]).await;
         assert!(body.contains(expect), "{body}");
+    }
+}
+
+#[tokio::test]
+async fn a_ranking_is_divided_only_where_it_is_too_large() {
+    let expect = paged(&World::new(Limits::default(), querier), "| logfmt | top 50 by took", "").await;
+    for (long_ns, bytes, tasks) in [(48 * HOUR, 0, 3..4), (3 * HOUR, 70 << 20, 25..50), (0, 1 << 40, 49..60)] {
+        let calls = Arc::new(AtomicUsize::new(0));
+        let counted = calls.clone();
+        let world = World::new(Limits::default(), move |task| {
+            counted.fetch_add(1, Ordering::Relaxed);
+            match task {
+                Task::Pick(pb::PickTask { log: Some(log), .. })
+                    if log.bytes_max > 0 && log.to_ns - log.from_ns > long_ns =>
+                {
+                    Ok(Outcome::Shards(TooLarge::Bytes(bytes).into()))
+                }
+                _ => querier(task),
+            }
+        });
+        assert_eq!(paged(&world, "| logfmt | top 50 by took", "").await, expect);
+        assert!(tasks.contains(&calls.load(Ordering::Relaxed)), "{calls:?} tasks for {bytes} bytes");
+    }
+}
+
+#[tokio::test]
+async fn first_and_last_choose_the_same_lines_through_a_log_query() {
+    let world = World::new(Limits::default(), querier);
+    for order in ["first", "last"] {
+        // The cuts lie between timestamps, among equal ones, and beyond all lines.
+        for count in [1, 7, 40, 41, 80, 95, 240, 300] {
+            for direction in ["forward", "backward"] {
+                let uri = uri("export", &format!("| {order} {count}"), &format!("format=raw&direction={direction}"));
+                let ranked = world.whole(&uri, &[(skald_http_formats::NO_OPTIMIZATIONS, "true")]).await;
+                assert_eq!((ranked.0, ranked.1.lines().count()), (200, count.min(LINES)));
+                assert_eq!(world.whole(&uri, &[]).await, ranked, "{uri}");
+            }
+        }
+    }
+    let without_picks = World::new(Limits::default(), |task| {
+        assert!(matches!(task, Task::Log(_)), "{task:?}");
+        querier(task)
+    });
+    assert_eq!(paged(&without_picks, "| last 2", "").await.len(), 2);
+}
+
+#[tokio::test]
+async fn queriers_get_the_columns_of_a_plain_export() {
+    for (stages, columns, expect) in [
+        ("", "a.b,took", &["timestamp", "a_b", "took"][..]),
+        ("", "took,__tenant_id__", &[]),
+        ("| context 1", "took", &[]),
+    ] {
+        let world = World::new(Limits::default(), move |task| {
+            assert!(!matches!(task, Task::Log(log) if log.columns != expect), "{task:?}");
+            querier(task)
+        });
+        let (status, body) = world.whole(&uri("export", stages, &format!("columns={columns}")), &[]).await;
+        assert_eq!((status, body.lines().count()), (200, 1 + LINES), "{body}");
     }
 }
 

@@ -70,6 +70,17 @@ impl Pass {
         pass
     }
 
+    /// Begins at some labels of each row, see [`FieldPlan::of_labels`].
+    pub(super) fn at_labels(keyed: &[String], ranked: Option<&str>) -> Self {
+        let mut pass = Self::default();
+        keyed.iter().for_each(|name| pass.label(name).role = Some(Role::Keyed));
+        if let Some(name) = ranked {
+            pass.read(name, Role::Sampled);
+            pass.plan.sample = Sample::Quantity;
+        }
+        pass
+    }
+
     /// Goes back through the stages of `log`. Returns `None` if they need whole lines.
     pub(super) fn run(mut self, log: &LogExpr) -> Option<FieldPlan> {
         if log.stages.len() > STAGES_MAX || log.stages.iter().any(Stage::reads_arrays) {

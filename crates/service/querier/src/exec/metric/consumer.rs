@@ -33,6 +33,7 @@ impl Consumer for MetricConsumer {
             // A query that needs lines gets stubs only if it needs just their lengths.
             Batch::Stubs(stubs) if self.request.need.needs_lines => self.push_rows(stubs.blank_lines(), time_slice)?,
             Batch::Stubs(rows) | Batch::Rows(rows) => self.push_rows(rows, time_slice)?,
+            Batch::Table(_) => return Err(Batch::unrequested()),
         }
         if self.has_enough() { Err(Failure::Enough) } else { Ok(()) }
     }

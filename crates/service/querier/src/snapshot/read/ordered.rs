@@ -13,6 +13,7 @@ mod time_spans;
 
 use std::{mem::take, num::NonZeroU64, sync::Arc};
 
+use skald_logql_engine::eval::TablePlan;
 use skald_model::{Direction, Rows, TimeRange, TimeSet, hull};
 use skald_planner::Need;
 use skald_server::Workers;
@@ -20,7 +21,7 @@ use skald_wire::task::{LogTask, TooLarge};
 
 pub(crate) use horizon::Horizon;
 
-use super::column_filter::ColumnFilter;
+use super::{column_filter::ColumnFilter, column_labels::ColumnTable};
 use crate::{
     cpu::Compute,
     error::Failure,
@@ -48,6 +49,8 @@ pub(crate) struct OrderedRequest {
     bytes_max: Option<NonZeroU64>,
     horizon: Arc<Horizon>,
     filter: Option<ColumnFilter>,
+    /// Present if the consumer takes the cells of a table in place of lines.
+    table: Option<ColumnTable>,
 }
 
 impl OrderedRequest {
@@ -55,7 +58,9 @@ impl OrderedRequest {
     pub(crate) fn new(task: &LogTask, scope: &Scope, horizon: Arc<Horizon>) -> Self {
         // Without filters the first rows fill the limit, however large the range is.
         let bytes_max = if scope.takes_every_row() { None } else { task.bytes_max };
-        Self { limit: task.limit, bytes_max, horizon, filter: scope.pushed_down().and_then(ColumnFilter::of) }
+        let filter = scope.pushed_down().and_then(ColumnFilter::of);
+        let table = scope.pushed_down().and_then(|log| TablePlan::of(log, &task.columns)).map(ColumnTable::new);
+        Self { limit: task.limit, bytes_max, horizon, filter, table }
     }
 }
 
@@ -86,7 +91,7 @@ impl Compute for OrderedRead {
 }
 
 impl Snapshot<FirstRows> {
-    /// Passes decoded rows to `consumer`, roughly in order, until all others are beyond the horizon.
+    /// Passes decoded rows or tables to `consumer`, roughly in order, until all others are beyond the horizon.
     ///
     /// # Errors
     /// [`Failure::TooLarge`] if that may exceed the read limit.

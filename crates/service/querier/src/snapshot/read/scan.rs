@@ -20,6 +20,7 @@ use skald_runtime::spawn_roaming;
 use skald_segment::{Columns, LineSelection, MetadataSelection, Reduction};
 
 pub(crate) use request::ScanRequest;
+pub(super) use shards::COLUMNS_GAIN;
 
 use crate::{
     cost::{RowPath, add},
@@ -169,7 +170,7 @@ async fn read_unique<C: Consumer>(
 }
 
 /// Divides `slices` into those of each job.
-fn jobs(slices: &[SectionSlice]) -> Vec<&[SectionSlice]> {
+pub(super) fn jobs(slices: &[SectionSlice]) -> Vec<&[SectionSlice]> {
     let mut jobs = Vec::new();
     let mut start = 0;
     let mut chunks = 0;

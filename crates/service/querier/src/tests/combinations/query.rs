@@ -143,7 +143,7 @@ impl Query {
         }
     }
 
-    fn task(&self) -> Task {
+    pub(super) fn task(&self) -> Task {
         match *self {
             Self::Metric(MetricRequest { start, end, step, .. }, ref expr) => Task::Metric(pb::MetricTask {
                 query: expr.to_string(),
@@ -157,8 +157,8 @@ impl Query {
             Self::Log(LogRequest { start, end, direction, limit, .. }, ref log) => {
                 let (log, ranking) = without_ranking(log);
                 let (query, backward) = (log.to_string(), direction == Direction::Backward);
-                let task =
-                    pb::LogTask { query, from_ns: start, to_ns: end, limit: limit as u64, backward, bytes_max: 0 };
+                let limit = limit as u64;
+                let task = pb::LogTask { query, from_ns: start, to_ns: end, limit, backward, ..Default::default() };
                 let Some(Ranking { order, count, per }) = ranking else { return Task::Log(task) };
                 let limit = if per.is_empty() { task.limit.min(count.into()) } else { task.limit };
                 let descending = matches!(order, RankOrder::Top(_) | RankOrder::Last);

@@ -1,23 +1,26 @@
-//! The columns that a user has chosen for a CSV export.
+//! The columns that a user has chosen for a table.
 
-use std::collections::BTreeSet;
+use std::{borrow::Cow, collections::BTreeSet};
 
-use skald_logql::{Field, field_names, label_names::origins, line_fields};
+use skald_logql::field_names;
 use skald_logql_engine::LogEntry;
 
-use crate::error::QueryError;
+use crate::{error::QueryError, request::TENANT};
 
 /// Limit on the number of columns.
 const COLUMNS_MAX: usize = 200;
 
 /// The column of each line's time. It comes first, unless it is listed.
-pub(super) const TIMESTAMP: &str = "timestamp";
-/// The column of the line itself.
-const LINE: &str = "line";
+pub(super) const TIMESTAMP: &str = LogEntry::TIMESTAMP_COLUMN;
 
-/// Names of labels, metadata or fields, as they were requested and as field names.
+/// Names of labels, metadata or fields.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Columns(Vec<(String, String)>);
+pub(crate) struct Columns {
+    /// As they were requested.
+    names: Vec<String>,
+    /// The same as field names.
+    fields: Vec<String>,
+}
 
 impl Columns {
     /// Parses names that are separated by commas.
@@ -34,49 +37,48 @@ impl Columns {
         if !names.contains(&TIMESTAMP) {
             names.insert(0, TIMESTAMP);
         }
-        Ok(Self(names.into_iter().map(|name| (name.to_owned(), field_names::of_key(name))).collect()))
+        let fields = names.iter().map(|name| field_names::of_key(name)).collect();
+        Ok(Self { names: names.into_iter().map(str::to_owned).collect(), fields })
     }
 
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(|(name, _)| name.as_str())
+        self.names.iter().map(String::as_str)
     }
 
-    /// Returns the value of each column but the timestamp. A name that is no label of `entry` is looked for in its line,
-    /// so that the query needs no parser. The elements of an array are joined by commas.
-    pub(super) fn values(&self, entry: LogEntry<'_>) -> Vec<String> {
-        let label = |name: &str| entry.labels().find(|(other, _)| *other == name).map(|(_, value)| value.to_owned());
-        let known = |(_, name): &(String, String)| match name.as_str() {
-            TIMESTAMP => Some(String::new()),
-            LINE => Some(String::from_utf8_lossy(entry.line()).into_owned()),
-            name if name.is_ascii() => label(name),
-            name => field_names::as_labels(name).iter().find_map(|name| label(name)),
-        };
-        let known: Vec<Option<String>> = self.0.iter().map(known).collect();
-        let mut in_line: Vec<Vec<String>> = vec![Vec::new(); known.len()];
-        // The labels that parsers make of the line's fields beyond ASCII.
-        let mut shared = BTreeSet::new();
-        if known.contains(&None) {
-            line_fields(entry.line(), &mut |Field { name, value, .. }| {
-                // A parser would have renamed a field that is named like a label.
-                let is_named = |column: &str| origins(column).any(|origin| field_names::selects(origin, name));
-                for (_, values) in self.0.iter().zip(&mut in_line).filter(|((_, column), _)| is_named(column)) {
-                    values.push(String::from_utf8_lossy(value).into_owned());
-                }
-                if !name.is_ascii() {
-                    shared.extend(entry.parsed().map(|(label, _)| label).find(|it| field_names::selects(it, name)));
-                }
-            });
+    /// Returns the names to which queriers may reduce their entries, or none if these must stay whole.
+    pub(super) fn for_queriers(&self) -> Vec<String> {
+        // The frontend itself adds the label of the tenant, and renames any other of that name.
+        if self.fields.iter().any(|name| name.contains(TENANT)) { Vec::new() } else { self.fields.clone() }
+    }
+
+    /// Returns the value of each column, which is empty for the timestamp.
+    pub(super) fn values<'a>(&self, entry: LogEntry<'a>) -> impl Iterator<Item = Cow<'a, str>> {
+        entry.cells(&self.fields)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use skald_model::Direction;
+
+    use super::*;
+
+    #[test]
+    fn a_field_is_extracted_only_while_its_name_is_taken() {
+        let rows = [("x", 1, "app=own zone=b line=7 timestamp=noon free=1", &[("zone", "a")][..])];
+        let list = "app,app_extracted,zone,zone_extracted,line_extracted,timestamp_extracted,free_extracted";
+        let columns = Columns::parse(list).unwrap();
+        for parser in ["", "| logfmt"] {
+            for (stages, expect) in [
+                ("", ",x,own,a,b,7,noon,"),
+                ("| drop zone", ",x,own,b,,7,noon,"),
+                ("| drop app", ",own,,a,b,7,noon,"),
+                ("| keep free", ",own,,b,,7,noon,"),
+            ] {
+                let query = format!("{{app=`x`}} {stages} {parser}");
+                let entries = crate::tests::answer(&query, Direction::Forward, &rows);
+                assert_eq!(Vec::from_iter(columns.values(entries.get(0))).join(","), expect, "{query}");
+            }
         }
-        // After `line_format`, only the label is left of a field. One of underscores alone could be that of any other.
-        let parsed = |name: &str| {
-            let is_own = |label: &str| !shared.contains(label) && label.bytes().any(|byte| byte.is_ascii_alphabetic());
-            entry.parsed().find(|(label, _)| field_names::selects(label, name) && is_own(label))
-        };
-        let value = |((known, values), (_, name)): ((Option<String>, Vec<String>), &(String, String))| match known {
-            Some(value) => value,
-            None if values.is_empty() => parsed(name).map_or_else(String::new, |(_, value)| value.to_owned()),
-            None => values.join(", "),
-        };
-        known.into_iter().zip(in_line).zip(&self.0).map(value).collect()
     }
 }

@@ -92,7 +92,7 @@ impl Consumer for Tally {
         match batch {
             Batch::Rows(rows) => self.add_rows(&rows, Rows::raw_bytes),
             Batch::Stubs(stubs) => self.add_rows(&stubs, stubbed_bytes),
-            Batch::Groups { .. } | Batch::Counts { .. } => return Err(Batch::unrequested()),
+            Batch::Groups { .. } | Batch::Counts { .. } | Batch::Table(_) => return Err(Batch::unrequested()),
         }
         Ok(())
     }

@@ -4,6 +4,7 @@
 //! from 12:00 on, no row before 12:00 can enter the result. The timestamps of matching rows move the horizon, and lines are
 //! restored only for the rows that end up within the horizon.
 
+use skald_logql_engine::eval::Table;
 use skald_model::{LineCondition, Rows, TimeRange};
 use skald_segment::{Lines, Matches, MatchingRows, Precision, Reply};
 
@@ -12,7 +13,7 @@ use crate::{
     cost::{RowPath, add},
     error::Failure,
     snapshot::{
-        delivery::{Answering, Consumer, Outlet},
+        delivery::{Answering, Batch, Consumer, Outlet},
         fetch::Page,
         open::{context::ReadContext, ingester_query::Content},
         read::column_filter::Tested,
@@ -27,6 +28,13 @@ pub(super) struct Candidates {
     pub(super) tested: Option<Tested>,
     /// Whether the timestamps of the passing rows have already moved the horizon.
     pub(super) is_observed: bool,
+}
+
+/// The rows of a page that may enter the result.
+pub(super) enum Found {
+    Nothing,
+    Rows(Rows),
+    Table(Table),
 }
 
 impl OrderedRead {
@@ -84,12 +92,12 @@ impl OrderedRead {
 }
 
 impl<C: Consumer> Answering<Candidates, C> for OrderedRead {
-    type Answer = Rows;
+    type Answer = Found;
 
-    fn answer(&self, ReadContext { attempt, .. }: &ReadContext, page: &mut Page<Candidates>) -> Result<Rows, Failure> {
+    fn answer(&self, ReadContext { attempt, .. }: &ReadContext, page: &mut Page<Candidates>) -> Result<Found, Failure> {
         let (horizon, cost) = (&self.request.horizon, &attempt.cost);
         if horizon.excludes(page.state.span) {
-            return Ok(Rows::default());
+            return Ok(Found::Nothing);
         }
         page.source.section.record_rows(cost, RowPath::Unmerged, page.plan().size().0);
         page.reader.narrow(&horizon.times());
@@ -99,14 +107,20 @@ impl<C: Consumer> Answering<Candidates, C> for OrderedRead {
             add(&cost.rows_from_columns, searched.saturating_sub(whole_rows) as u64);
             attempt.meter_share(page.plan(), searched as u64)?;
             if passing.is_empty() {
-                return Ok(Rows::default());
+                return Ok(Found::Nothing);
             }
-            return Ok(page.reader.answer(&mut Lines { among: Some(&passing), ..Lines::all() })?.rows);
+            if let Some(table) = &self.request.table
+                && !page.source.asks_rows
+                && let Some(table) = table.read(page, &passing)?
+            {
+                return Ok(Found::Table(table));
+            }
+            return Ok(Found::Rows(page.reader.answer(&mut Lines { among: Some(&passing), ..Lines::all() })?.rows));
         }
         // If every row matches, the timestamps alone may show that the text need not be decompressed.
         if self.can_test(page) {
             if self.candidates(page)?.passing.is_empty() {
-                return Ok(Rows::default());
+                return Ok(Found::Nothing);
             }
             page.reader.narrow(&horizon.times());
         }
@@ -114,10 +128,14 @@ impl<C: Consumer> Answering<Candidates, C> for OrderedRead {
         let matching = page.lines()?;
         attempt.meter(matching.omitted_rows, matching.omitted_bytes, 0)?;
         attempt.meter_rows(&matching.rows)?;
-        Ok(matching.rows)
+        Ok(Found::Rows(matching.rows))
     }
 
-    fn deliver(&self, _: Page<Candidates>, rows: Rows, outlet: &mut Outlet<'_, C>) -> Result<(), Failure> {
-        if rows.is_empty() { Ok(()) } else { outlet.metered_rows(rows, Content::Whole) }
+    fn deliver(&self, _: Page<Candidates>, found: Found, outlet: &mut Outlet<'_, C>) -> Result<(), Failure> {
+        match found {
+            Found::Rows(rows) if !rows.is_empty() => outlet.metered_rows(rows, Content::Whole),
+            Found::Table(table) => outlet.consumer.consume(Batch::Table(table), outlet.time_slice),
+            Found::Rows(_) | Found::Nothing => Ok(()),
+        }
     }
 }

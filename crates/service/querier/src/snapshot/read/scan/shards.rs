@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// Approximate speedup of reading a few fields of a page over parsing its lines.
-const COLUMNS_GAIN: u64 = 32;
+pub(crate) const COLUMNS_GAIN: u64 = 32;
 
 /// A task is sharded instead of split by time if the splits would read more than this share of its pages again.
 const REREAD_SHARE_MAX: f64 = 0.1;
