@@ -173,7 +173,7 @@ async fn inner_values(
     nested.add_to(stats);
     let values = match stage {
         Some(ResultStage::Ranked(ranking)) => {
-            let lines = run_ranking(&engine.dispatcher, request, &range, &ranking, stats).await?;
+            let lines = run_ranking(&engine.dispatcher, request, &range, &log, &ranking, stats).await?;
             if lines.len() > VALUES_MAX {
                 let text = format!("the ranking of the inner query has more than {VALUES_MAX} lines; {ADVICE}");
                 return Err(QueryError::bad_request(text));

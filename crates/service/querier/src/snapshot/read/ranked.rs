@@ -190,8 +190,8 @@ impl Snapshot<AllRows> {
 }
 
 /// The answer of a page in the first pass.
-pub(super) enum FirstAnswer {
-    Ranked { rows: RankedRows, searched: usize, whole_rows: usize },
+pub(crate) enum FirstAnswer {
+    Ranked { rows: Box<RankedRows>, searched: usize, whole_rows: usize },
     Restored(Matching),
 }
 
@@ -209,7 +209,7 @@ impl<C: Consumer> Answering<Winners, C> for RankedRequest {
         let Some(labels) = self.labels_of(page) else { return page.lines().map(FirstAnswer::Restored) };
         let Labelled { searched, labels, .. } = labels.read(page)?;
         let whole_rows = labels.whole_rows();
-        Ok(FirstAnswer::Ranked { rows: RankedRows::new(labels, &self.ranking), searched, whole_rows })
+        Ok(FirstAnswer::Ranked { rows: Box::new(RankedRows::new(labels, &self.ranking)), searched, whole_rows })
     }
 
     /// Moves the bound, because only this runs exactly once for each page.
