@@ -31,7 +31,7 @@
 //! - *Field*: a named value in a line, as the one reader of lines, `stage::line_fields`, finds it.
 //!
 //! [`ParseError`] and [`QueryError`] use Loki's messages, because clients match on them.
-//! [`ParseError::with_hint`] appends the likely fix.
+//! [`ParseError::with_hint`] appends a plain hint. [`Hint`] also covers valid text that was probably meant otherwise.
 //!
 //! # Example
 //!
@@ -94,6 +94,7 @@ pub use analysis::{
 };
 pub use budget::{Budget, Reservation};
 pub use error::{QueryError, StatusClass};
+pub use hint::{HINT_SEPARATOR, Hint};
 pub use line_test::LineTest;
 pub use matcher::{MatchOp, Matcher};
 pub use nameable::nameable;

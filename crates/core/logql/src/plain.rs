@@ -14,7 +14,7 @@ const FUNCTIONS: &str = "sum avg min max count stddev stdvar topk bottomk approx
 pub struct PlainSearch<'a> {
     /// The stream selector with which it begins, if any.
     pub selector: Option<&'a str>,
-    words: &'a str,
+    pub(crate) words: &'a str,
 }
 
 impl<'a> PlainSearch<'a> {
@@ -44,7 +44,7 @@ impl<'a> PlainSearch<'a> {
 }
 
 /// Splits a valid selector from the start of `text`.
-fn split_selector(text: &str) -> Option<(&str, &str)> {
+pub(crate) fn split_selector(text: &str) -> Option<(&str, &str)> {
     text.starts_with('{').then_some(())?;
     let (mut open_quote, mut is_escaped) = (None, false);
     let end = text.find(|character| {

@@ -20,9 +20,11 @@ mod validate;
 pub(crate) use alias::Aliases;
 pub use alias::may_have_alias;
 pub(crate) use error_check::with_repeated_checks;
-pub(crate) use lexer::RangeUnit;
+pub(crate) use lexer::{RangeUnit, search_texts};
 pub(crate) use parser::parse;
 pub use pretty::pretty;
+pub use search::Misreading;
+pub(crate) use search::with_short_unit;
 pub use skald_go_compat::{
     bytes, duration,
     literal::{format_value, quote},

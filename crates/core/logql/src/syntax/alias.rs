@@ -56,12 +56,13 @@ impl Alias {
     }
 }
 
-/// Returns false if `query` has no alias, no comparison in a search and no check for errors. Otherwise other processes must
+/// Returns false if `query` has no alias, no search that is expanded and no check for errors. Otherwise other processes must
 /// get its canonical text.
 pub fn may_have_alias(query: &str) -> bool {
-    // A string may have the sign as an escape.
-    let signs = ["<", ">", r"\x3", r"\u003", r"\U0000003", r"\07"];
-    let may_compare = query.contains("search") && signs.iter().any(|sign| query.contains(sign));
+    let has_signs = query.contains(':') && query.contains(['<', '>', '\'', '!']);
+    // A string may have a sign as an escape.
+    let has_escape = || [r"\x", r"\u", r"\U", r"\0"].iter().any(|escape| query.contains(escape));
+    let may_compare = query.contains("search") && (has_signs || has_escape());
     may_compare || query.contains(ERROR_NAME) || ALIASES.iter().any(|(name, _)| query.contains(name))
 }
 
@@ -70,7 +71,7 @@ impl LogExpr {
     pub fn literal_alias(&self) -> Option<&'static str> {
         let is_expanded = |stage: &Stage| matches!(stage, Stage::Search(it) if super::search::expand_comparisons(&it.text) != it.text);
         if self.stages.iter().any(is_expanded) {
-            return Some("a comparison of levels or with a limit in quotes");
+            return Some("a comparison of levels, with a limit in quotes or with !=, or a value in single quotes");
         }
         let filters = self.stages.iter().filter_map(|stage| match stage {
             Stage::LabelFilter(filter) => Some(filter),

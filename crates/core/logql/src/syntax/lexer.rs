@@ -9,7 +9,10 @@
 
 use skald_go_compat::{bytes, duration, literal};
 
-use super::token::{Kind, function};
+use super::{
+    alias::SEARCH,
+    token::{Kind, function},
+};
 
 /// A word, literal or operator of a query.
 #[derive(Clone, Debug, PartialEq)]
@@ -60,6 +63,21 @@ pub(crate) fn tokens(query: &str, range_unit: RangeUnit) -> Vec<Token> {
             return out;
         }
     }
+}
+
+/// Returns the texts of the `search` stages of `query` as they were typed, which its tree does not have.
+pub(crate) fn search_texts(query: &str) -> Vec<String> {
+    let tokens = tokens(query, RangeUnit::Millisecond);
+    let text = |[before, last, string]: &[Token; 3]| {
+        let is_named = |token: &Token, name| matches!(&token.value, Value::Text(it) if it == name);
+        let is_stage = before.kind == Kind::Pipe && is_named(last, "search");
+        let is_alias = is_named(before, SEARCH) && last.kind == Kind::Eq;
+        match &string.value {
+            Value::Text(text) if string.kind == Kind::String && (is_stage || is_alias) => Some(text.clone()),
+            _ => None,
+        }
+    };
+    tokens.array_windows().filter_map(text).collect()
 }
 
 /// Maximum length of a duration or size in bytes. Both are tried at every number, and without a limit each attempt

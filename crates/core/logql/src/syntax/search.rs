@@ -1,10 +1,13 @@
 //! The syntax of plain search: words, quotes, `-word`, `OR`, parentheses and `field:value`.
 //!
 //! People paste pieces of log lines, so no text is a syntax error. A quote, parenthesis or operator that does not fit
-//! is part of a word.
+//! is part of a word. `expansion` rewrites the forms that only users write, and `misreading` finds the words that were
+//! probably meant as operators.
+
+mod expansion;
+mod misreading;
 
 use std::{
-    borrow::Cow,
     fmt::{self, Display, Formatter},
     iter::Peekable,
     ops::Range,
@@ -12,13 +15,15 @@ use std::{
 };
 
 use skald_go_compat::{bytes, duration};
-use skald_model::level;
 
 use super::{
     ParseError,
     ast::{CompareOp, FieldTest, Search, SearchTerm, SearchText, Unit},
 };
 use crate::{field_names, number::Number};
+pub(crate) use expansion::expand_comparisons;
+pub use misreading::Misreading;
+pub(crate) use misreading::with_short_unit;
 
 /// Limit on the words of a search, and on its operators and parentheses, which bound the depth of its tree.
 const WORDS_MAX: usize = 256;
@@ -50,9 +55,9 @@ impl Search {
         if text.len() > TEXT_BYTES_MAX {
             return Err(ParseError::general(format!("a search can have at most {TEXT_BYTES_MAX} bytes")));
         }
-        let mut lexer = Lexer::run(text, true);
+        let mut lexer = Lexer::new(text).run();
         if !lexer.groups.is_empty() {
-            lexer = Lexer::run(text, false);
+            lexer = Lexer { has_groups: false, ..Lexer::new(text) }.run();
         }
         let words = lexer.tokens.iter().filter(|token| matches!(token, Token::Term(_))).count();
         if words.max(lexer.tokens.len() - words) > WORDS_MAX {
@@ -63,67 +68,8 @@ impl Search {
     }
 }
 
-/// Replaces each comparison of levels in a search by the list of the spellings that it stands for: `level:>=critical` by
-/// `level:(critical OR crit OR …)`. A limit in quotes, as in `status:>="500"`, loses them. Other processes get only the result.
-pub(crate) fn expand_comparisons(text: &str) -> Cow<'_, str> {
-    if text.len() > TEXT_BYTES_MAX || !text.contains(['<', '>']) {
-        return text.into();
-    }
-    let balanced;
-    let mut lexer = Lexer::run(text, true);
-    if !lexer.expansions.is_empty() && !lexer.groups.is_empty() {
-        balanced = without_open_groups(&lexer);
-        lexer = Lexer::run(&balanced, true);
-    }
-    if lexer.expansions.is_empty() || !lexer.groups.is_empty() {
-        return text.into();
-    }
-    let mut expanded = lexer.text.to_owned();
-    for (place, expansion) in lexer.expansions.into_iter().rev() {
-        expanded.replace_range(place, &expansion);
-    }
-    expanded.into()
-}
-
-/// An unclosed parenthesis makes all parentheses text, also those of a list. So this closes a group that begins with an
-/// expanded comparison. Any other unclosed parenthesis gets a wildcard before it, which makes it part of a word.
-fn without_open_groups(lexer: &Lexer<'_>) -> String {
-    let text = lexer.text;
-    let is_one_word = |start: usize, end: usize| start < end && !text[start..end].contains(char::is_whitespace);
-    let (mut balanced, mut copied, mut ends) = (String::new(), 0, String::new());
-    for &Group { start, .. } in &lexer.groups {
-        if lexer.expansions.iter().any(|(place, _)| is_one_word(start, place.start)) {
-            ends.push_str(" )");
-        } else if balanced.is_empty() || !is_one_word(copied, start) {
-            balanced.extend([&text[copied..start], "*"]);
-            copied = start;
-        }
-    }
-    balanced + &text[copied..] + &ends
-}
-
-/// Returns the replacement of a comparison such as `>=warn` or `>="500"`.
-fn expansion(text: &str) -> Option<String> {
-    let (op, limit) = split_operator(text)?;
-    let Some(limit) = limit.strip_circumfix('"', '"') else { return level_list(op, limit) };
-    let unquoted = format!("{}{limit}", op.symbol());
-    level_list(op, limit).or_else(|| comparison(&unquoted).map(|_| unquoted))
-}
-
 fn split_operator(text: &str) -> Option<(CompareOp, &str)> {
     COMPARISONS.into_iter().find_map(|op| Some((op, text.strip_prefix(op.symbol())?)))
-}
-
-fn level_list(op: CompareOp, limit: &str) -> Option<String> {
-    let limit = level::rank(limit)?;
-    let passes = |rank: u8| match op {
-        CompareOp::Gt => rank > limit,
-        CompareOp::Gte => rank >= limit,
-        CompareOp::Lt => rank < limit,
-        _ => rank <= limit,
-    };
-    let spellings: Vec<_> = level::spellings(passes).collect();
-    (!spellings.is_empty()).then(|| format!("({})", spellings.join(" OR ")))
 }
 
 /// Parses terms up to the end, or through a closing parenthesis.
@@ -185,20 +131,34 @@ struct Lexer<'a> {
     has_groups: bool,
     groups: Vec<Group<'a>>,
     tokens: Vec<Token>,
-    /// The place of each comparison that is expanded, and its replacement.
+    /// The bytes of each token.
+    places: Vec<Range<usize>>,
+    /// True if the forms of `expansion` are recognised. Their tokens are then only placeholders.
+    expands: bool,
+    /// The place of each such form, and its replacement, in order.
     expansions: Vec<(Range<usize>, String)>,
 }
 
 impl<'a> Lexer<'a> {
-    fn run(text: &'a str, has_groups: bool) -> Self {
-        let (groups, tokens, expansions) = Default::default();
-        let mut lexer = Self { text, rest: text.trim_start(), has_groups, groups, tokens, expansions };
-        while !lexer.rest.is_empty() && lexer.tokens.len() <= TOKENS_MAX {
-            let token = lexer.token();
-            lexer.tokens.push(token);
-            lexer.rest = lexer.rest.trim_start();
+    fn new(text: &'a str) -> Self {
+        let (groups, tokens, places, expansions) = Default::default();
+        Self { text, rest: text.trim_start(), has_groups: true, groups, tokens, places, expands: false, expansions }
+    }
+
+    fn run(mut self) -> Self {
+        while !self.rest.is_empty() && self.tokens.len() <= TOKENS_MAX {
+            let start = self.offset(self.rest);
+            let token = self.token();
+            self.tokens.push(token);
+            self.places.push(start..self.offset(self.rest));
+            self.rest = self.rest.trim_start();
         }
-        lexer
+        self
+    }
+
+    /// Returns the offset at which `end`, an end of the text, begins.
+    fn offset(&self, end: &str) -> usize {
+        self.text.len() - end.len()
     }
 
     fn token(&mut self) -> Token {
@@ -216,7 +176,7 @@ impl<'a> Lexer<'a> {
             self.groups.pop();
             return Token::Close;
         }
-        let (own_field, value) = split_field(self.rest);
+        let (own_field, mut value) = split_field(self.rest);
         if let Some(name) = own_field
             && !name.is_ascii()
             && let Some(term) = self.word_in_parentheses(name, value)
@@ -224,15 +184,20 @@ impl<'a> Lexer<'a> {
             return Token::Term(term);
         }
         let field = own_field.or(self.groups.last().and_then(|group| group.field));
-        let start = self.text.len() - value.len();
+        if self.expands && field.is_some_and(|name| name != "*") {
+            value = self.expand_negation(value);
+            if self.expand_value(own_field, value) {
+                return Token::Term(word(""));
+            }
+        }
         if let Some(after) = value.strip_prefix('(').filter(|after| self.has_groups && !after.starts_with(')')) {
             self.rest = after;
-            self.groups.push(Group { start, field });
+            self.groups.push(Group { start: self.offset(value), field });
             return Token::Open;
         }
         let field = field.filter(|name| *name != "*");
         let equals = usize::from(field.is_some() && value.starts_with('='));
-        let (len, text) = match phrase(&value[equals..]) {
+        let (len, text) = match phrase(&value[equals..], '"') {
             Some((len, phrase)) => (equals + len, SearchText::Phrase(phrase)),
             None => {
                 let len = self.word_len(value).max(equals);
@@ -241,9 +206,6 @@ impl<'a> Lexer<'a> {
         };
         let (value, rest) = value.split_at(len);
         self.rest = rest;
-        if field.is_some() {
-            self.expansions.extend(expansion(value).map(|text| (start..start + len, text)));
-        }
         match (["AND", "OR", "NOT"].into_iter().find(|operator| own_field.is_none() && *operator == value), field) {
             (Some(operator), _) => Token::Operator(operator),
             (None, None) => Token::Term(SearchTerm::Text(text)),
@@ -293,19 +255,19 @@ fn split_field(text: &str) -> (Option<&str>, &str) {
 
 /// Reads the quoted text that begins `text`, and returns its length and content. The closing quote must end a word,
 /// so that `"status":502` is none.
-fn phrase(text: &str) -> Option<(usize, String)> {
+fn phrase(text: &str, quote: char) -> Option<(usize, String)> {
     let mut content = String::new();
-    let mut characters = text.strip_prefix('"')?.chars();
+    let mut characters = text.strip_prefix(quote)?.chars();
     loop {
         let character = characters.next()?;
         let rest = characters.as_str();
         match character {
-            '\\' if rest.starts_with(['"', '\\']) => content.extend(characters.next()),
-            '"' if rest.chars().next().is_none_or(|c| c.is_whitespace() || c == ')') => {
+            '\\' if rest.starts_with([quote, '\\']) => content.extend(characters.next()),
+            _ if character != quote => content.push(character),
+            _ if rest.chars().next().is_none_or(|c| c.is_whitespace() || c == ')') => {
                 return Some((text.len() - rest.len(), content));
             }
-            '"' => return None,
-            other => content.push(other),
+            _ => return None,
         }
     }
 }
@@ -349,7 +311,7 @@ mod tests {
     use super::*;
 
     /// Prints a tree without ambiguity.
-    fn shown(term: &SearchTerm) -> String {
+    pub(super) fn shown(term: &SearchTerm) -> String {
         let list = |terms: &[SearchTerm]| terms.iter().map(shown).collect::<Vec<_>>().join(", ");
         let text = |text: &SearchText| match text {
             SearchText::Word(word) => word.clone(),
@@ -397,46 +359,6 @@ mod tests {
     }
 
     #[test]
-    fn comparisons_of_levels_become_lists() {
-        const WORST: &str =
-            "(critical OR crit OR alert OR emerg OR emergency OR panic OR dpanic OR fatal OR ftl OR fata)";
-        for (text, expect) in [
-            ("a -level:>=FATAL b", "a -level:$ b"),
-            ("(level:>err OR detected_level:>=critical) é", "(level:$ OR detected_level:$) é"),
-            ("severity:(debug OR >error)", "severity:(debug OR $)"),
-            ("log.level:>=fatal Lvl:>error уровень:>err", "log.level:$ Lvl:$ уровень:$"),
-            ("((a level:>error -(b c:(d", "*((a level:$ -*(b c:*(d"),
-            ("(a OR level:>error) (", "(a OR level:$) *("),
-            ("a (level:>error OR b", "a (level:$ OR b )"),
-            ("level:(>error (b", "level:($ *(b )"),
-            (r#"log.level:>="fatal" (a:>"500" OR b:<="1.5s")"#, "log.level:$ (a:>500 OR b:<=1.5s)"),
-            ("level:<dbg", "level:(trace OR trc OR trce OR verbose OR vrb OR finer OR finest)"),
-        ] {
-            assert_eq!(expand_comparisons(text), expect.replace('$', WORST));
-        }
-        for same in [
-            "level:>=40",
-            "level:>unknown",
-            "level:>fatal",
-            "*:>warn",
-            "level:=>warn",
-            "\"level:>warn\"",
-            "(a level:>5",
-            "a:>\"b\"",
-            "a:>\"5",
-        ] {
-            assert_eq!(expand_comparisons(same), same);
-        }
-    }
-
-    #[test]
-    fn an_unclosed_parenthesis_stays_in_its_word_beside_a_list() {
-        let search = Search::parse(&expand_comparisons("b) lvl:<debug (a")).unwrap();
-        let [first, SearchTerm::Any(list), last] = search.conditions() else { panic!("{search:?}") };
-        assert_eq!([first, &list[0], last].map(shown), ["b)", "lvl has trace", "*(a"]);
-    }
-
-    #[test]
     fn the_size_is_bounded() {
         for (text, expect) in [
             ("a ".repeat(256), ""),
@@ -456,13 +378,6 @@ mod tests {
         #[test]
         fn any_text_is_a_search(text in r#"([aé1:="\\()* >-]|OR|NOT){0,14}"#) {
             prop_assert!(Search::parse(&text).is_ok());
-        }
-
-        /// Queriers parse the text that the frontend has expanded.
-        #[test]
-        fn levels_are_expanded_once(text in r#"([é"()* -]|a:|<debug|<"5"|OR){0,14}"#) {
-            let expanded = expand_comparisons(&text);
-            prop_assert_eq!(expand_comparisons(&expanded), &*expanded);
         }
     }
 }
