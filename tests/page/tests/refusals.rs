@@ -21,6 +21,12 @@ async fn an_empty_page_leads_to_the_refusals() -> Result<()> {
     browser.shows("#usage p", "The lines are too long").await?;
     browser.shows("#usage td", r#"{app="<b>report</b>", "#).await?;
     ensure!(browser.value("document.querySelectorAll('#usage tbody tr').length").await? == 1);
+    browser.shows("#usage p", "refused for their credentials").await?;
+
+    // The start page also shows refusals beside stored lines.
+    server.push(&[("app", "mail")], &[(0, "short")]).await?;
+    browser.click("#home", "").await?;
+    browser.shows("#refused", "4 lines: line_too_long").await?;
     browser.has_no_problems().await
 }
 

@@ -77,6 +77,28 @@ async fn typed_text_is_never_lost() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_page_says_how_the_text_was_read() -> Result<()> {
+    let (_server, browser) = shop(1280).await?;
+    // Every line with "error" also has "or".
+    browser.search("error or failed").await?;
+    browser.shows("#summary", "30 lines").await?;
+    let warning = "Warning: `or` was searched as text. Unless you mean that text, write `error OR failed`.";
+    browser.lists("#query-warnings div", &[warning]).await?;
+    browser.click(".hint button", "error OR failed").await?;
+    browser.has_query("error OR failed").await?;
+    browser.until("document.getElementById('query-warnings').hidden").await?;
+
+    browser.search("app:'shop' status:!=502").await?;
+    browser.shows("#summary", "90 lines").await?;
+    browser.search("{app=`shop`} #590").await?;
+    browser.shows("#query-warnings", "`#590` is a comment").await?;
+
+    browser.search("{app=`shop`} |=").await?;
+    browser.shows("#problem > span", "the query ends too early: write text in double quotes").await?;
+    browser.shows("#problem .hint", "unexpected $end").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn completions_hints_and_contrasts_lead_on_in_a_narrow_window() -> Result<()> {
     let (_server, browser) = shop(390).await?;
     for (before, typed, after, expect) in [
@@ -102,6 +124,8 @@ async fn completions_hints_and_contrasts_lead_on_in_a_narrow_window() -> Result<
         ("{app=web}", r#"{app="web"}"#),
         ("{app=`web`} | logfmt | took > 1sec", "{app=`web`} | logfmt | took > 1s"),
         ("{app=`shop`} | grep -v paid", r#"{app=`shop`} != "paid""#),
+        ("{app=“shop”} | json | status => 500", r#"{app="shop"} | json | status >= 500"#),
+        ("{app=`shop`} status => 500", "{app=`shop`} status:>=500"),
         ("| grep failed", r#"{service_name=~".+"} |= "failed""#),
     ] {
         browser.search(text).await?;

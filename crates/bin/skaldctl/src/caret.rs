@@ -1,17 +1,20 @@
-//! Marks the place of a syntax error under the query.
+//! Shows a syntax error: its hint first, then its place under the query, and then the message of the parser.
 
 use anyhow::anyhow;
+use skald_logql::HINT_SEPARATOR;
 use unicode_width::UnicodeWidthStr;
 
 /// Characters that are shown on each side of the place.
 const SIDE_CHARACTERS: usize = 60;
 
-/// Adds the query's line and a mark to an error that names a place in `query`.
-pub(crate) fn mark(error: anyhow::Error, query: &str) -> anyhow::Error {
+/// Lays out an error that has a hint, or that names a place in `query`.
+pub(crate) fn mark(error: anyhow::Error, query: Option<&str>) -> anyhow::Error {
     let text = format!("{error:#}");
-    match marked(&text, query) {
-        Some(lines) => anyhow!("{text}\n{lines}"),
-        None => error,
+    let place = query.and_then(|query| marked(&text, query)).map(|lines| format!("\n{lines}"));
+    match (text.split_once(HINT_SEPARATOR).filter(|(message, _)| message.contains("parse error")), place) {
+        (Some((message, hint)), place) => anyhow!("{}{}\n{message}", hint.trim_end(), place.unwrap_or_default()),
+        (None, Some(place)) => anyhow!("{text}{place}"),
+        (None, None) => error,
     }
 }
 
@@ -29,7 +32,15 @@ fn marked(message: &str, query: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::marked;
+    use super::*;
+
+    #[test]
+    fn the_hint_comes_first() {
+        let message = "400: parse error at line 1, col 4: unexpected";
+        let shown = |query| mark(anyhow!("{message}; hint: add quotes"), query).to_string();
+        assert_eq!(shown(Some("{a=b}")), format!("add quotes\n  {{a=b}}\n     ^\n{message}"));
+        assert_eq!(shown(None), format!("add quotes\n{message}"));
+    }
 
     #[test]
     fn the_mark_counts_cells() {

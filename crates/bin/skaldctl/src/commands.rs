@@ -73,11 +73,9 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         Command::InstantQuery(args) => Some(args.query.clone()),
         command => command.search().map(|(query, _)| query.clone()),
     };
+    let is_logcli = session.is_logcli;
     let outcome = dispatch(cli, session).await;
-    match query {
-        Some(query) => outcome.map_err(|error| caret::mark(error, &query)),
-        None => outcome,
-    }
+    if is_logcli { outcome } else { outcome.map_err(|error| caret::mark(error, query.as_deref())) }
 }
 
 async fn dispatch(cli: Cli, session: Session) -> anyhow::Result<()> {

@@ -1,6 +1,6 @@
 //! State shared by all commands: the client, time zone, colours and start time.
 
-use std::{env, io, io::IsTerminal};
+use std::{collections::HashSet, env, io, io::IsTerminal, sync::Mutex};
 
 use anyhow::anyhow;
 use serde::Serialize;
@@ -50,6 +50,8 @@ pub(crate) struct Session {
     pub(crate) is_zone_local: bool,
     /// Start of the program in nanoseconds since the epoch. All ranges of a run share this `now`.
     pub(crate) now: i64,
+    /// The warnings that were printed. A search and each page of its result have the same ones.
+    warned: Mutex<HashSet<String>>,
 }
 
 impl Session {
@@ -78,6 +80,7 @@ impl Session {
             zone: zone(&global.timezone)?,
             is_zone_local: global.timezone.eq_ignore_ascii_case("local"),
             now: now(),
+            warned: Mutex::default(),
         })
     }
 
@@ -97,7 +100,9 @@ impl Session {
     pub(crate) fn report(&self, warnings: &[String], stats: Option<&Stats>) {
         // The client has printed these from the header, which every kind of response has.
         for warning in warnings.iter().filter(|warning| !warning.starts_with(MAY_LACK_LINES)) {
-            self.notes.print(&format!("warning: {warning}"));
+            if self.warned.lock().is_ok_and(|mut warned| warned.insert(warning.clone())) {
+                self.notes.print(&format!("warning: {warning}"));
+            }
         }
         if let Some(Stats { summary, .. }) = stats
             && self.stats

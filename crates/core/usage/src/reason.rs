@@ -76,6 +76,8 @@ reasons! {
         "The connection ended before the body was complete. Check the timeouts of the agent and of proxies.";
     Unavailable = "unavailable":
         "Skald was overloaded, or too few ingesters answered. An operator finds the cause in the distributors' logs.";
+    DiskFull = "disk_full":
+        "The disk of an ingester is full. An operator must free some of it, enlarge it, or shorten the retention.";
     SyslogDropped = "syslog_dropped":
         "A syslog listener could not store its messages in time. Send over TCP, and check the tenant's limits.";
     RuleDrop = "dropped_by_rule":

@@ -18,6 +18,9 @@ const VALUE_BYTES_MAX: usize = 256;
 /// The label of a stream that has further labels, which were not kept.
 pub(crate) const INCOMPLETE_LABEL: &str = "__incomplete__";
 
+/// The label whose value is the first name that was invalid or too long to keep.
+const INVALID_NAME_LABEL: &str = "__invalid_name__";
+
 /// Returns the first day since the epoch whose refusals are kept at `now_ns`, which is yesterday.
 pub fn first_day_of_refusals(now_ns: i64) -> u32 {
     (now_ns / HOUR_NS / DAY_HOURS - 1).max(0) as u32
@@ -90,6 +93,10 @@ fn bounded(labels: &Labels) -> Labels {
         kept.map(|(name, value)| (name, if value.len() > VALUE_BYTES_MAX { DEMOTED_VALUE } else { value })).collect();
     if pairs.len() < labels.len() {
         pairs.push((INCOMPLETE_LABEL, "true"));
+    }
+    if let Some((name, _)) = labels.iter().find(|(name, _)| !is_kept(name)) {
+        pairs.retain(|(kept, _)| *kept != INVALID_NAME_LABEL);
+        pairs.push((INVALID_NAME_LABEL, &name[..name.floor_char_boundary(NAME_BYTES_MAX)]));
     }
     Labels::from_pairs(pairs)
 }

@@ -18,6 +18,8 @@ use crate::{
 };
 
 const RETRYABLE: &str = "The sender was asked to retry, so the lines may be stored by now, and each attempt counts.";
+const DENIED_PUSHES: &str = "Pushes that were refused for their credentials, permission, tenant or origin are not listed, because their \
+                             tenant is not known for certain. Operators see them on /status.";
 const UNKNOWN_REASON: &str = "A later version of Skald has recorded this reason.";
 
 /// The refusals of a time range.
@@ -39,6 +41,9 @@ pub struct Refusals {
     /// The lines that were past their retention period when they arrived. They were stored, so no other field counts them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expired: Option<ExpiredLines>,
+    /// Names the refusals that the report of a tenant cannot have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
 }
 
 /// The lines of a time range that were stored, but hidden at once.
@@ -180,6 +185,7 @@ impl RefusalReport {
             omitted,
             unattributed: explained(self.unattributed),
             expired,
+            note: self.selections.map(|_| DENIED_PUSHES.to_owned()),
         }
     }
 }

@@ -52,6 +52,8 @@ pub(crate) async fn run(api: &Api, tool: &Tool, arguments: &Value) -> Result<Ans
     }?;
     if is_search {
         let reasons = call.reasons(&answer).await;
+        // A search and its result have the same warnings.
+        let notes = Vec::from_iter(notes.into_iter().filter(|note| !answer.notes.contains(note)));
         answer.notes.extend(reasons.into_iter().chain(notes));
     }
     Ok(answer)
@@ -225,7 +227,7 @@ impl Call<'_> {
 
     async fn query(&self) -> Result<Query, String> {
         let text = self.arguments.query.clone();
-        let parsing = self.api.work(move || match &skald_logql::parse(&text) {
+        let parsing = self.api.work(move || match &skald_logql::parse(&text).map_err(|error| error.with_hint(&text)) {
             Ok(expr @ Expr::Log(log)) => {
                 let selector = selector_of(log);
                 let inner_selectors = expr.all_selectors().into_iter().skip(1).map(selector_of).collect();

@@ -2,6 +2,9 @@
 
 use tonic::{Code, Status};
 
+/// The start of an ingester's error for a full disk, by which distributors recognise it. Every version has this text.
+pub const DISK_FULL: &str = "the disk of the write-ahead log is nearly full";
+
 /// Failure of an internal call. The message of every variant is written for the end user.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RpcError {

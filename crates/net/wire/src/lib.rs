@@ -21,7 +21,7 @@ pub mod task;
 
 pub use compressed_rows::pack_rows;
 pub use convert::{keep_largest, labels_from_bytes, labels_to_bytes, stream_hash};
-pub use error::RpcError;
+pub use error::{DISK_FULL, RpcError};
 pub use replica::StandbyRequest;
 pub use skald_model::MESSAGE_BYTES_MAX;
 pub use slots::slots_of;

@@ -43,8 +43,8 @@ impl Reporter {
             self.refusals.refused(Some(&sender.tenant), refusal, amount);
         }
         let Some(Count { reason, entries: lines, bytes, example: error }) = event.total else { return };
-        // Agents retry after the first two reasons, and syslog listeners have a metric of their own.
-        if !matches!(reason, Reason::BrokenOff | Reason::Unavailable | Reason::SyslogDropped) {
+        // Agents retry after the first three reasons, and syslog listeners have a metric of their own.
+        if !matches!(reason, Reason::BrokenOff | Reason::Unavailable | Reason::DiskFull | Reason::SyslogDropped) {
             self.metrics.discarded(&sender.tenant, reason.label(), lines, bytes);
         }
         let Sender { tenant, client, user_agent } = sender.clone();

@@ -194,11 +194,11 @@ impl Shared {
             self.disk_check.notify_one();
         }
         match self.disk_full.load(Relaxed) {
-            true => Err(RpcError::Unavailable(
-                "the disk of the write-ahead log is nearly full: free some of it, or raise ingester.wal.disk_full_threshold; \
-                 if it also holds the store, see compactor.retention_disk_percent"
-                    .into(),
-            )),
+            true => Err(RpcError::Unavailable(format!(
+                "{}: free some of it, or raise ingester.wal.disk_full_threshold; if it also holds the store, see \
+                 compactor.retention_disk_percent",
+                skald_wire::DISK_FULL
+            ))),
             false => Ok(()),
         }
     }

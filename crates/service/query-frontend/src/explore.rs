@@ -22,7 +22,7 @@ pub(crate) use metadata_hint::MetadataHint;
 pub(crate) use metadata_values::list_values_in_lines;
 pub(crate) use missing_lines::warn_of_missing_lines;
 pub(crate) use patterns::{PatternSeries, Patterns, costly_patterns, find_patterns};
-pub(crate) use reasons::Inquiry;
+pub(crate) use reasons::{Inquiry, Suggestion};
 pub(crate) use refusals::{RefusalsRequest, report_refusals};
 pub(crate) use streams::{
     StreamSizes, count_index_stats, list_all_values, list_labels, list_labels_or_metadata, list_streams,

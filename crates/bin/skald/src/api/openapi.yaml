@@ -401,7 +401,7 @@ paths:
         - {$ref: "#/components/parameters/start"}
         - {$ref: "#/components/parameters/end"}
         - {$ref: "#/components/parameters/since"}
-      responses: {"200": {description: "`data.query` is the LogQL, and `data.plain` is false if the text was LogQL already.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      responses: {"200": {description: "`data.query` is the LogQL, and `data.plain` is false if the text was LogQL already. `warnings` names the text that was probably meant otherwise. `data.suggestion` has the correction of such text or of a syntax error, as a `query`, and as a plain `search` if it is one.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: 'failed status:>=500'}, status: 200}]
   /loki/api/v1/search/reasons:
     x-needs: query
@@ -610,7 +610,7 @@ paths:
       x-roles: [query-frontend]
       x-form: true
       parameters: [{$ref: "#/components/parameters/selector"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/largest"}]
-      responses: {"200": {description: "`reasons`, each with its `reason`, a `message` with the remedy, `lines`, `bytes`, and `pushes` whose lines were not read. With `retryable`, these count attempts. `rows` have the same by `tenant`, `labels` and `rule`, with `hours` as `[start, lines, pushes, bytes]`; further rows are `omitted`. `unattributed` is like `reasons`, for refusals that lack the labels which the selector tests. `expired`, if present, has the sums, `rows` and `omitted` of lines that were stored, but were already past their retention period; no other field counts them.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      responses: {"200": {description: "`reasons`, each with its `reason`, a `message` with the remedy, `lines`, `bytes`, and `pushes` whose lines were not read. With `retryable`, these count attempts. `rows` have the same by `tenant`, `labels` and `rule`, with `hours` as `[start, lines, pushes, bytes]`; further rows are `omitted`. `unattributed` is like `reasons`, for refusals that lack the labels which the selector tests. `expired`, if present, has the sums, `rows` and `omitted` of lines that were stored, but were already past their retention period; no other field counts them. `note` names the refusals that only operators see.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"}', since: 24h}, status: 200}]
   /loki/api/v1/usage:
     x-needs: query
@@ -778,7 +778,7 @@ paths:
         - {name: exclude_alerts, in: query, schema: {type: boolean, default: false}, description: "Omits alerts."}
         - {name: group_limit, in: query, schema: {type: integer}, description: "Maximum number of groups per response. `groupNextToken` identifies the next page."}
         - {name: group_next_token, in: query, schema: {type: string}, description: "`groupNextToken` of the previous response."}
-      responses: {"200": {description: "`groups`. A rule has a `warning` if its last evaluation may have lacked lines. `deliveries` has the last delivery to each receiver of alerts: its `receiver`, `accepted`, `result` and `time`, and for a webhook the messages that are `waiting` or `given_up`.", content: {application/json: {}}}, "400": {description: "Invalid parameter.", content: {application/json: {}}}}
+      responses: {"200": {description: "`groups`. A rule has a `warning` if its last evaluation may have lacked lines. `deliveries` has the last delivery to each receiver of alerts: its `receiver`, `accepted`, `result` and `time`, and for a webhook the messages that are `waiting` or `given_up`. A user with a selector does not get `waiting`.", content: {application/json: {}}}, "400": {description: "Invalid parameter.", content: {application/json: {}}}}
       x-examples: [{params: {type: alert}, status: 200}]
   /prometheus/api/v1/alerts:
     x-needs: rules

@@ -3,7 +3,7 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use skald_config::{Backend, Config, LimitsTable, Role};
+use skald_config::{Backend, Config, LimitsTable};
 use skald_health::ClusterState;
 use skald_server::{Markup, Metrics};
 use skald_wire::pb::TenantStored;
@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use super::{
     cluster::{self, Observer},
-    figures::{size, sums_by},
+    figures::size,
     pending_retention, refusals,
 };
 use crate::{installation::SLOW_BUILD, process::StatusRow, shared::Shared};
@@ -63,7 +63,6 @@ async fn figures(metrics: Metrics, shared: Arc<Shared>, of_roles: Vec<StatusRow>
         rows.push(("Retention", retention(config, &shared.limits.current(), &metrics)));
         rows.extend(pending.map(|text| ("Pending removal", text)));
         rows.push(("Oldest line", stored.map_or_else(|reason| format!("Unknown: {reason}"), |all| oldest(&all))));
-        rows.push(("Refused here", refused(config, &metrics)));
         rows.extend(SLOW_BUILD.map(|warning| ("Build", warning.to_owned())));
         rows
     });
@@ -111,19 +110,6 @@ fn oldest(tenants: &[TenantStored]) -> String {
     let time = jiff::Timestamp::from_nanosecond(nanos.into()).unwrap_or_default();
     let bytes = size(tenants.iter().map(|tenant| tenant.bytes as f64).sum());
     format!("{time:.0}, among the flushed ones. They take {bytes}.")
-}
-
-fn refused(config: &Config, metrics: &str) -> String {
-    if !config.roles().contains(&Role::Distributor) {
-        return "This process takes no pushes. Each distributor shows its own.".to_owned();
-    }
-    let counts = ["loki_discarded_samples_total", "skald_distributor_denied_pushes_total"].into_iter();
-    let counts = counts.flat_map(|metric| sums_by(metrics, metric, "reason")).filter(|(_, count)| *count > 0.0);
-    let counts: Vec<String> = counts.map(|(reason, count)| format!("{reason}: {count}")).collect();
-    match counts.is_empty() {
-        true => "None at this process.".to_owned(),
-        false => format!("{}. The log of this process names the senders.", counts.join(", ")),
-    }
 }
 
 #[cfg(test)]

@@ -41,8 +41,8 @@ fn refused(refusals: &Refusals) -> Markup {
     if refusals.reasons.is_empty() {
         return Markup::paragraph("The cluster has refused no line today or yesterday (UTC).");
     }
-    let title =
-        "Refusals and drops in the whole cluster, today and yesterday. skaldctl refusals lists a tenant's streams.";
+    let title = "Refusals and drops in the whole cluster, today and yesterday. skaldctl refusals lists a tenant's streams, and \
+         the logs of the distributors name the senders.";
     Markup::from_iter([Markup::paragraph(title), table("Not stored", &refusals.reasons, &refusals.rows)])
 }
 
@@ -68,7 +68,8 @@ fn table(fate: &str, totals: &[ReasonTotal], rows: &[RefusalRow]) -> Markup {
             }
             tenants.push(tenant);
         }
-        let cells = [&total.reason, &total.amount.to_string(), &last_hour, &tenants.join(", "), &total.message];
+        let reason = format!("{}{}", total.reason, if total.retryable { " (attempts)" } else { "" });
+        let cells = [&reason, &total.amount.to_string(), &last_hour, &tenants.join(", "), &total.message];
         Markup::row(None, cells.map(Markup::text))
     });
     Markup::table(&["Reason", fate, "Last hour (UTC)", "Tenants", "Cause and remedy"], rows)

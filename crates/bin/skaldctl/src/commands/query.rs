@@ -3,7 +3,7 @@
 mod parts;
 mod stdin;
 
-use std::{collections::HashSet, io::Write};
+use std::io::Write;
 
 use anyhow::Context;
 use serde_json::json;
@@ -84,14 +84,11 @@ pub(crate) async fn print_pages<W: Write>(
     // A part of a long range may well be empty.
     let explains = !args.parts.is_enabled();
     let mut is_empty = true;
-    let mut warned = HashSet::new();
     while let Some(page) = pager.page() {
-        let mut response = fetch_page(session, args, page, pager.edge_lines()).await?;
+        let response = fetch_page(session, args, page, pager.edge_lines()).await?;
         if args.explain {
             return print_explanation(session, response.data.stats);
         }
-        // Each page of an hour has the same warning of throttled lines.
-        response.warnings.retain(|warning| warned.insert(warning.clone()));
         session.report(&response.warnings, response.data.stats.as_ref());
         match response.data.result {
             QueryResult::Streams(streams) => {

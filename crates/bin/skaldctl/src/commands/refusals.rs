@@ -41,6 +41,9 @@ pub(crate) async fn run(session: &Session, args: &RefusalsArgs) -> anyhow::Resul
     for total in &refusals.unattributed {
         session.notes.print(&format!("In unknown streams, {}", sentence(total)));
     }
+    if let Some(note) = &refusals.note {
+        session.notes.print(note);
+    }
     if refusals.start.saturating_mul(1_000_000_000) > range.start || refusals.start == refusals.end {
         session
             .notes

@@ -1,7 +1,7 @@
 //! Plain search for the commands that take a log query, and the reasons for an empty result.
 
 use serde::Deserialize;
-use skald_logql::{Expr, PlainSearch, grouped_labels};
+use skald_logql::{Expr, Hint, PlainSearch, grouped_labels};
 use skald_model::Labels;
 
 use crate::{
@@ -30,7 +30,12 @@ struct Reason {
 /// If the range is invalid, or the request fails.
 pub(super) async fn translate(session: &Session, command: &mut Command) -> anyhow::Result<()> {
     let Some((query, range)) = command.search() else { return Ok(()) };
-    if session.is_logcli || session.stdin || PlainSearch::of(query).is_none() {
+    if session.is_logcli || session.stdin {
+        return Ok(());
+    }
+    if PlainSearch::of(query).is_none() {
+        // The responses of exports and live tails have no place for these.
+        session.report(&Hint::warnings(query), None);
         return Ok(());
     }
     let params = params(query, range.resolve(session.now, &session.zone)?);

@@ -56,9 +56,8 @@ pub(super) fn applied(query: &str, fixes: &[Fix]) -> String {
 
 /// Returns the possible fixes, in order and without overlaps.
 pub(super) fn fixes(query: &str) -> Vec<Fix> {
-    static TEXTS: LazyLock<Regex> = LazyLock::new(|| {
-        regex(r#""(?:[^"\\]|\\.)*"|`[^`]*`|#.*|'[^']*'|[“”„"][^“”"]*[“”"]|[‘’][^‘’]*[‘’]"#)
-    });
+    static TEXTS: LazyLock<Regex> =
+        LazyLock::new(|| regex(r#""(?:[^"\\]|\\.)*"|`[^`]*`|#.*|'[^']*'|[“”„"][^“”"]*[“”"]|[‘’][^‘’]*[‘’]"#));
     // Strings and comments become quotes of the same length, so that nothing in them is taken for a mistake.
     let code = TEXTS.replace_all(query, |found: &Captures<'_>| "\"".repeat(found[0].len()));
     let strings = TEXTS.find_iter(query).take(MATCHES_MAX).filter_map(|text| string(query, text.range()));
@@ -93,7 +92,11 @@ fn in_double_quotes(place: Range<usize>, value: &str) -> Fix {
 }
 
 fn replacing(typed: regex::Match<'_>, meant: &str) -> Fix {
-    Fix { place: typed.range(), text: meant.to_owned(), advice: format!("write {meant} in place of {}", typed.as_str()) }
+    Fix {
+        place: typed.range(),
+        text: meant.to_owned(),
+        advice: format!("write {meant} in place of {}", typed.as_str()),
+    }
 }
 
 /// Fixes `'a'`, `“a”`, `"\d"` and `> "5"`.
@@ -162,7 +165,11 @@ fn greps(query: &str, code: &str) -> Vec<Fix> {
         }
         let keeps = if flags.contains('v') { '!' } else { '|' };
         let text = format!("{keeps}{} {}", if is_regex || in_any_case { '~' } else { '=' }, quote(&value));
-        Some(Fix { place: found.get(0)?.range(), advice: format!("write the line filter {text} in place of grep"), text })
+        Some(Fix {
+            place: found.get(0)?.range(),
+            advice: format!("write the line filter {text} in place of grep"),
+            text,
+        })
     };
     GREPS.captures_iter(code).take(MATCHES_MAX).filter_map(fix).collect()
 }

@@ -90,7 +90,9 @@ fn a_valid_query_is_warned_of_as_it_was_typed() {
         let warnings = Hint::warnings(&full(query));
         assert!(matches!(&warnings[..], [warning] if warning.ends_with(expect)), "{query}: {warnings:?}");
     }
-    for query in ["S # all", "S #| json", "S /*a*/", "S #a\n| json", "S | json #a", "S | search=`a or b`", "S |= `a or b`"] {
+    for query in
+        ["S # all", "S #| json", "S /*a*/", "S #a\n| json", "S | json #a", "S | search=`a or b`", "S |= `a or b`"]
+    {
         assert_eq!(Hint::warnings(&full(query)), [""; 0], "{query}");
     }
 }

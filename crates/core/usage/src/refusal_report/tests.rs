@@ -89,7 +89,7 @@ fn a_user_sees_only_streams_that_certainly_match() {
     let many: Vec<_> = names.iter().map(|name| (name.as_str(), "x")).chain([("team", "b")]).collect();
     refuse(&meter, "t", Reason::LineTooLong, &[("team", "a")], 1);
     refuse(&meter, "t", Reason::LineTooLong, &[("team", "b")], 2);
-    refuse(&meter, "t", Reason::InvalidLabels, &[("team", "a"), ("secret name", "x")], 4);
+    refuse(&meter, "t", Reason::InvalidLabels, &[("team", "a"), ("bad name", "secret")], 4);
     refuse(&meter, "t", Reason::LabelValueTooLong, &[("team", &long)], 8);
     refuse(&meter, "t", Reason::MaxLabelNames, &many, 16);
     refuse(&meter, "t", Reason::MissingLabels, &[], 32);
@@ -106,6 +106,7 @@ fn a_user_sees_only_streams_that_certainly_match() {
         assert_eq!((lines(&found.reasons), lines(&found.unattributed)), expect, "{selector}");
         let shown = format!("{found:?}");
         assert!(!shown.contains("secret") && !shown.contains("aaa"), "{shown}");
+        assert!(shown.contains(r#""__invalid_name__": "bad name""#) && shown.contains("credentials"), "{shown}");
     }
 }
 

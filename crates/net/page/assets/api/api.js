@@ -55,9 +55,11 @@ export class ApiError extends Error {
     return Math.min(query.length, before.length + (line > 1 ? 1 : 0) + Math.max(0, column - 1));
   }
 
-  /** The message without its position prefix. */
-  get reason() {
-    return this.message.replace(/^parse error at line \d+, col \d+: (?:syntax error: )?/, '').trim();
+  /** The plain hint, if there is one, and then the message without its position prefix. */
+  get reasons() {
+    const text = this.message.replace(/^parse error at line \d+, col \d+: (?:syntax error: )?/, '').trim();
+    const [, message, hint] = /^(.*?); hint: (.*)$/s.exec(text) ?? [];
+    return hint ? [hint, message] : [text];
   }
 }
 

@@ -77,10 +77,10 @@ export class Editor {
     show(this.copy, ...out, '\n');
   }
 
-  /** Shows an error at its position. @param {string} text @param {number | null} offset */
-  complain(text, offset) {
+  /** Shows an error at its position. @param {string[]} texts the plainest first @param {number | null} offset */
+  complain([text, detail], offset) {
     this.paint(offset ?? -1);
-    show(this.problem, el('span', null, text));
+    show(this.problem, el('span', null, text), detail && el('small', { class: 'hint quiet' }, detail));
     this.problem.hidden = false;
     this.area.setAttribute('aria-invalid', 'true');
     const place = this.copy.querySelector('.wrong');
@@ -93,12 +93,12 @@ export class Editor {
     );
   }
 
-  /** Offers another query below the error. @param {string} text @param {string} query @param {() => void} run */
-  advise(text, query, run) {
+  /** Offers another query below the text. @param {string} query @param {() => void} run */
+  advise(query, run) {
     if (this.problem.hidden) show(this.problem);
     this.problem.hidden = false;
     const button = el('button', { class: 'plain', onclick: run }, el('code', null, query));
-    this.problem.append(el('small', { class: 'hint' }, `${text} Try `, button));
+    this.problem.append(el('small', { class: 'hint' }, 'Try ', button));
   }
 
   clear() {

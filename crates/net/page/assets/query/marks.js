@@ -28,9 +28,10 @@ function filtered(query) {
 /** Returns regular expressions for the words of the `search` stages. @param {string} query */
 function searchedWords(query) {
   const texts = tokens(query).filter((token, at, all) => token.kind === 'string' && all[at - 1]?.text === 'search');
-  const terms = texts.flatMap(({ text }) => [...unquote(text).matchAll(TERM)]);
+  const requoted = texts.map(({ text }) => unquote(text).replace(/(?<=\S:(?:!?=)?)'([^'"]*)'(?![^\s)])/g, '"$1"'));
+  const terms = requoted.flatMap((text) => [...text.matchAll(TERM)]);
   return terms.flatMap(([, not, phrase, word]) => {
-    if (not || /^(AND$|OR$|[<>])/.test(word ?? '')) return [];
+    if (not || /^(AND$|OR$|[<>]|!=)/.test(word ?? '')) return [];
     if (word === undefined) return phrase ? [escaped(phrase.replace(/\\(["\\])/g, '$1'))] : [];
     return word.split('*').filter(Boolean).map(anyCase);
   });

@@ -1,4 +1,4 @@
-// Plain search. The server turns it into LogQL; the page only recognizes it.
+// Plain search. The server turns it into LogQL, and corrects mistakes in both; the page only recognizes it.
 
 import { ask, within } from '../api/api.js';
 import { ALL_STREAMS, findsLines, parts, tokens, unquote } from '../base/logql.js';
@@ -28,13 +28,15 @@ export function isSearch(text) {
   return isPlain(text) || findsLines(text);
 }
 
+/** @typedef {{ query: string, search?: string }} Suggestion a query that was probably meant, and its plain search */
+
 /**
  * @param {string} text @param {import('../time/time.js').Span} span @param {AbortSignal} signal
- * @returns {Promise<{ query: string, warnings: string[] }>}
+ * @returns {Promise<{ query: string, warnings: string[], suggestion?: Suggestion }>}
  */
 export async function toLogQL(text, span, signal) {
   const { data, warnings } = await ask('loki/api/v1/search/query', { query: text, ...within(span) }, signal);
-  return { query: data.query, warnings: warnings ?? [] };
+  return { query: data.query, warnings: warnings ?? [], suggestion: data.suggestion };
 }
 
 /** Reverses `toLogQL`, if the query has just that form. @param {string} query */

@@ -23,7 +23,7 @@ import { Editor } from '../query/editor.js';
 import { record } from '../query/recent.js';
 import { withFilters } from '../query/refine.js';
 import { columnsOf, read, write } from '../query/state.js';
-import { isPlain, isSearch, toLogQL } from '../query/words.js';
+import { isPlain, isSearch, toLogQL, withWords } from '../query/words.js';
 import { now } from '../time/now.js';
 import { faultOf, fixed, resolve } from '../time/time.js';
 import { Contrast } from '../views/contrast.js';
@@ -289,22 +289,21 @@ export class Page {
       found();
       this.contrast.set(this.sent(), span, list.lines.length ? state.baseline : '', signal);
     });
-    if (!list.lines.length && text.startsWith('|')) this.hint(0, signal);
     if (state.view === 'patterns')
       await (await import('../views/patterns.js')).patterns(parts.patterns, logql, span, this.actions, signal);
   }
 
   /** Returns the LogQL of the text with its added filters, and shows it if it differs. @param {string} text @param {AbortSignal} signal */
   async translate(text, signal) {
-    const { query: typed, warnings } = isPlain(text)
-      ? await toLogQL(text, this.span, signal)
-      : { query: text, warnings: [] };
+    const answer = isPlain(text) ? await toLogQL(text, this.span, signal) : null;
+    const typed = answer?.query ?? text;
     signal.throwIfAborted();
     const logql = findsLines(typed) ? withFilters(typed, this.state.stages) : typed;
     const edit = el('button', { onclick: () => this.go({ query: logql }) }, 'Edit as LogQL');
     show(parts.became, el('code', null, logql), edit);
     parts.became.hidden = logql === text;
-    notify(...warnings);
+    answer?.warnings.forEach(warn);
+    this.offer(answer?.suggestion);
     this.logql = logql;
     return logql;
   }
@@ -357,8 +356,8 @@ export class Page {
     } else if (status === 400 && error instanceof ApiError) {
       const place = this.logql === this.editor.value.trim() ? error.place : null;
       const offset = place === null ? null : place + this.editor.value.search(/\S/);
-      this.editor.complain(error.reason, offset);
-      if (offset !== null) this.hint(offset, signal);
+      this.editor.complain(error.reasons, offset);
+      if (offset !== null) this.offerFix(signal);
     } else {
       // A browser does not ask again for a module that it has failed to load.
       const onclick = () => (error instanceof TypeError ? location.reload() : this.run());
@@ -366,10 +365,17 @@ export class Page {
     }
   }
 
-  /** Offers what the text may have meant. @param {number} offset that of the mistake @param {AbortSignal} signal */
-  async hint(offset, signal) {
-    const { hintFor } = await import('../query/hints.js');
-    const hint = !signal.aborted && !this.isEdited && hintFor(this.editor.value, offset);
-    if (hint) this.editor.advise(hint.text, hint.query, () => this.submit({ query: hint.query }));
+  /** Asks for the fix of a syntax error. The error is of use without it. @param {AbortSignal} signal */
+  async offerFix(signal) {
+    const answer = await toLogQL(this.sent(), this.span, signal).catch(() => null);
+    if (!signal.aborted) this.offer(answer?.suggestion);
+  }
+
+  /** Offers what the text may have meant. @param {import('../query/words.js').Suggestion} [suggestion] */
+  offer(suggestion) {
+    if (!suggestion || this.isEdited) return;
+    const { query: typed } = this.state;
+    const query = suggestion.search ? withWords(isPlain(typed) ? typed : '', suggestion.search) : suggestion.query;
+    this.editor.advise(query, () => this.submit({ query }));
   }
 }

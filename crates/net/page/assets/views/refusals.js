@@ -12,7 +12,13 @@ import { writeTime } from '../time/time.js';
 /** @typedef {Counted & { message: string }} Total */
 /** @typedef {Counted & { tenant: string, labels: Record<string, string>, rule?: string, hours: number[][] }} Row */
 /** @typedef {Total & { rows: Row[], omitted: number }} Expired */
-/** @typedef {{ start: number, end: number, reasons: Total[], rows: Row[], omitted: number, unattributed: Total[], expired?: Expired }} Report */
+/** @typedef {{ start: number, end: number, reasons: Total[], rows: Row[], omitted: number, unattributed: Total[], expired?: Expired, note?: string }} Report */
+
+/** The reasons that are no fault, because a rule asks for just that. */
+const INTENDED = ['dropped_by_rule', 'sampled_by_rule'];
+
+/** Number of reasons on the start page. */
+const LISTED_MAX = 3;
 
 /** Returns a link to this view. @param {string} [query] */
 export function refusalsLink(query) {
@@ -30,6 +36,26 @@ export function refusalNotes(reasons) {
   return reasons.filter(isRecorded).map(({ kind, message }) => {
     return el('p', kind === 'refused' ? { class: 'problem' } : null, message, ' ', refusalsLink());
   });
+}
+
+/**
+ * Returns the start page's list of the largest refusals, whose content follows.
+ *
+ * @param {import('../time/time.js').Span} span @param {AbortSignal} signal
+ */
+export function refusalsOverview(span, signal) {
+  const root = el('div', { id: 'refused' });
+  const fill = async () => {
+    /** @type {Report} */
+    const { reasons, expired } = (await ask('loki/api/v1/refusals', { limit: 1, ...within(span) }, signal)).data;
+    const totals = [...reasons.filter(({ reason }) => !INTENDED.includes(reason)), ...(expired ? [expired] : [])];
+    const notes = totals
+      .slice(0, LISTED_MAX)
+      .map((total) => el('p', null, el('b', { class: 'problem' }, title(total, '')), `. ${total.message}`));
+    if (notes.length) show(root, el('h2', null, 'Missing lines'), ...notes, el('p', null, refusalsLink()));
+  };
+  fill().catch((error) => !signal.aborted && show(root, el('p', { class: 'problem' }, `Refusals: ${error.message}`)));
+  return root;
 }
 
 /** @param {HTMLElement} root @param {string} written @param {import('../time/time.js').Span} span @param {AbortSignal} signal */
@@ -66,6 +92,7 @@ export async function refusals(root, written, span, signal) {
     ...report.unattributed.flatMap((total) => told(total, ' whose streams are unknown')),
     expired && el('h2', null, 'Lines past their retention period'),
     ...(expired ? listed(expired, expired.rows, 'Stored, but hidden') : []),
+    report.note && el('p', null, report.note),
     ...answer.warnings.map((/** @type {string} */ text) => el('p', { class: 'problem' }, text)),
     el('p', { class: 'quiet' }, notes.filter(Boolean).join(' ')),
   );
@@ -73,8 +100,12 @@ export async function refusals(root, written, span, signal) {
 
 /** @param {Total} total @param {string} which */
 function told(total, which) {
-  const title = `${amount(total)}${which}: ${total.reason}${total.retryable ? ' (attempts)' : ''}`;
-  return [el('h3', null, title), el('p', null, total.message)];
+  return [el('h3', null, title(total, which)), el('p', null, total.message)];
+}
+
+/** @param {Total} total @param {string} which */
+function title(total, which) {
+  return `${amount(total)}${which}: ${total.reason}${total.retryable ? ' (attempts)' : ''}`;
 }
 
 /** @param {Counted} counted */

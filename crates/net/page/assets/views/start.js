@@ -16,7 +16,7 @@ import { now } from '../time/now.js';
 import { writeTime } from '../time/time.js';
 import { usageLink } from './more.js';
 import { dayUpTo } from './reasons.js';
-import { refusalNotes, refusalsLink } from './refusals.js';
+import { refusalNotes, refusalsLink, refusalsOverview } from './refusals.js';
 import { failingServices } from './trouble.js';
 
 /** Interval for polling an empty server. */
@@ -119,6 +119,7 @@ export async function start(root, span, actions, signal) {
   show(
     root,
     alerts,
+    refusalsOverview(span, signal),
     failing,
     saved,
     el('h2', null, 'Browse by label'),

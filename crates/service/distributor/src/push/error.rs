@@ -45,6 +45,7 @@ impl PushError {
             Self::Aborted(_) => Reason::BrokenOff,
             Self::Limited(_) => Reason::RateLimited,
             Self::Blocked(_) => Reason::Blocked,
+            Self::Unavailable(text) if text.contains(skald_wire::DISK_FULL) => Reason::DiskFull,
             Self::Busy(_) | Self::Unavailable(_) => Reason::Unavailable,
         }
     }

@@ -24,6 +24,7 @@ pub(crate) enum Behaviour {
     /// Rejects the streams that have this label value, and stores the others.
     RejectOnly(&'static str),
     Fail,
+    DiskFull,
     Silent,
 }
 
@@ -77,6 +78,7 @@ impl IngesterApi for Fake {
             Behaviour::RejectOnly(value) => {
                 Ok(self.store_except(request, |labels| labels.iter().any(|pair| pair.1 == value)))
             }
+            Behaviour::DiskFull => Err(RpcError::Unavailable(format!("{}: free some", skald_wire::DISK_FULL))),
             Behaviour::Fail => Err(RpcError::Unavailable("gone".into())),
             Behaviour::Silent => std::future::pending().await,
         }

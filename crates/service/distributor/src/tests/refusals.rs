@@ -66,9 +66,10 @@ async fn dropped_streams_have_the_labels_that_a_query_would_show() {
 async fn all_lines_of_a_push_that_comes_again_count_as_attempts() {
     const LIMITS: &str = r#"max_line_size: 5, ingestion_rules: [{name: d, action: drop, selector: '{app="c"}'}]"#;
     let entries = [("a", "ok"), ("a", "too long"), ("b", "fine"), ("c", "x")];
-    let cases: [(Behaviour, &str, u16, &[(&str, &str, &str)]); 6] = [
+    let cases: [(Behaviour, &str, u16, &[(&str, &str, &str)]); 7] = [
         (Behaviour::Store, "", 400, &[]),
         (Behaviour::Fail, "", 500, &[("a", "unavailable", "2"), ("b", "unavailable", "4")]),
+        (Behaviour::DiskFull, "", 500, &[("a", "disk_full", "2"), ("b", "disk_full", "4")]),
         (Behaviour::RejectOnly("b"), "", 429, &[("b", "stream_limit", "4")]),
         (
             Behaviour::Store,

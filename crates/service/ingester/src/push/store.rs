@@ -23,6 +23,9 @@ pub(super) async fn store(shared: &Arc<Shared>, mut push: Prepared) -> Result<pb
     match (appended, takeover) {
         (Ok(()), _) => {}
         (Err(AppendError::DiskFull), Some(takeover)) => takeover.flush(&shared.replication).await?,
+        (Err(error @ AppendError::DiskFull), None) => {
+            return Err(RpcError::Unavailable(format!("{}: {error}", skald_wire::DISK_FULL)));
+        }
         (Err(error), _) => return Err(RpcError::Unavailable(error.to_string())),
     }
     Ok(outcome)

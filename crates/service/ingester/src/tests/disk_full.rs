@@ -111,7 +111,7 @@ async fn fill(world: &World, ingester: &Ingester, flushes: &FullDisk, memtables:
     };
     ingester.shared().tables.wait_until(settled).await;
     world.disk.set_capacity(Some(world.disk.used_bytes()));
-    assert_matches!(push(ingester, 1000).await, Err(RpcError::Unavailable(_)));
+    assert_matches!(push(ingester, 1000).await, Err(RpcError::Unavailable(text)) if text.starts_with(skald_wire::DISK_FULL));
     rows
 }
 

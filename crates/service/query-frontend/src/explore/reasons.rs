@@ -30,6 +30,7 @@ use crate::{
 };
 use conditions::{Condition, Field};
 use wording::Reason;
+pub(crate) use wording::Suggestion;
 
 /// Number of the newest lines from which names and values are suggested, and of those that a survey of the range adds.
 const SAMPLE_LINES: u64 = 100;

@@ -5,11 +5,11 @@ mod query;
 mod search;
 mod usage;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use skald_http_formats::params::Params;
-use skald_logql::{Expr, Optimizations, ParseError, syntax::may_have_alias};
+use skald_logql::{Expr, Hint, Optimizations, ParseError, syntax::may_have_alias};
 use skald_logql_engine::LogEntries;
 
 use super::{grafana, response, sending::ResponseBody};
@@ -66,6 +66,8 @@ pub(crate) struct Call {
     pub(crate) is_drilldown: bool,
     /// Set if Grafana has split the range of the query.
     pub(crate) group: Option<GroupHeaders>,
+    /// The warnings about the text of the query, once it is parsed. They say nothing of missing lines, so no header has them.
+    pub(crate) hints: OnceLock<Vec<String>>,
 }
 
 /// The parts of a request that its explanation depends on.
@@ -83,6 +85,7 @@ impl Call {
 
     /// Returns the statistics and warnings for the client of a result with the log lines `returned`.
     fn shown(&self, mut stats: Stats, returned: &[LogEntries]) -> Stats {
+        stats.warnings.extend(self.hints.get().into_iter().flatten().cloned());
         stats.warnings.extend(self.request.omissions.warnings());
         stats.shown_to(&self.request.scope, returned)
     }
@@ -161,9 +164,11 @@ async fn parsed_with(
             return Err(QueryError::bad_request("query blocked by policy (blocked_queries)"));
         }
         check::query(&expr, &request.limits)?;
-        Ok(expr)
+        Ok((expr, Hint::warnings(&text)))
     };
-    engine.dispatcher.work(checked).await
+    let (expr, hints) = engine.dispatcher.work(checked).await?;
+    call.hints.get_or_init(|| hints);
+    Ok(expr)
 }
 
 /// Encodes a body on the query workers, since it may be many megabytes.

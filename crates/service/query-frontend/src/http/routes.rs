@@ -213,6 +213,7 @@ async fn serve_inner(
         warns_only_on_series: super::grafana::warns_only_on_series(&parts.headers),
         is_drilldown: largest::is_drilldown(&parts.headers),
         group: GroupHeaders::of(&parts.headers),
+        hints: Default::default(),
     };
     let tenant = scope.name();
     let user = parts.extensions.get::<Arc<User>>().map(|user| user.name());

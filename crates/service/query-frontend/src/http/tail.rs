@@ -167,7 +167,7 @@ async fn tail(
 /// the selector.
 async fn bounded_path(workers: &Workers, uri: Uri, bound: Bound, filters: Vec<Stage>) -> Result<String, String> {
     let params = Params::parse("", uri.query().unwrap_or(""))?;
-    if bound.is_open() {
+    if bound.is_open() && !skald_logql::syntax::may_have_alias(params.get("query")) {
         return Ok(uri.path_and_query().map_or("", |path| path.as_str()).to_owned());
     }
     let rewriting = workers.run(move |_| {

@@ -26,6 +26,25 @@ async fn forms_and_query_strings_are_one() {
 }
 
 #[tokio::test]
+async fn a_misread_search_is_warned_of_beside_its_lines_but_not_in_the_header() {
+    let world = World::new(Limits::default(), hourly);
+    let warning = "`or` was searched as text. Unless you mean that text, write `a OR b`";
+    let uri = "/loki/api/v1/query_range?query={app=%22x%22}|search%22a+or+b%22&since=2h";
+    let (_, body) = world.get(uri, &[]).await;
+    assert!(body.contains("\"values\":[[\"") && body.contains(warning), "{body}");
+    assert_eq!(world.header(uri, &[], skald_http_formats::WARNING).await, (200, String::new()));
+
+    for (text, expect, warnings) in
+        [("{app=%22x%22}+a+or+b", r#"{app="x"} | search "a OR b""#, &[warning][..]), ("{app=x}", r#"{app="x"}"#, &[])]
+    {
+        let (_, body) = world.get(&format!("/loki/api/v1/search/query?query={text}"), &[]).await;
+        let body: serde_json::Value = serde_json::from_str(&body).unwrap();
+        assert_eq!(body["data"]["suggestion"]["query"], expect);
+        assert_eq!(body["warnings"], serde_json::json!(warnings));
+    }
+}
+
+#[tokio::test]
 async fn instants_series_and_labels() {
     let world = World::new(Limits::default(), |task| match task {
         Task::Metric(task) => Ok(Outcome::Metric(pb::MetricOutcome {

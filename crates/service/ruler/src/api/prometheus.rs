@@ -21,7 +21,7 @@ use super::{
     form::GroupForm,
     peers::{all_deliveries, all_groups},
 };
-use crate::shared::Shared;
+use crate::{notify::Delivery, shared::Shared};
 
 /// Copies of a tenant's rules and alerts in a response: as forms, as values, and as text with room to grow.
 const COPIES: usize = 4;
@@ -81,7 +81,7 @@ async fn rules(
             let next = filter.apply(&mut groups);
             let mut data = json!({ "groups": groups });
             if let Some(deliveries) = deliveries.filter(|all| !all.is_empty()) {
-                data["deliveries"] = json!(deliveries);
+                data["deliveries"] = deliveries.iter().map(|delivery| shown(delivery, is_bounded)).collect();
             }
             if let Some(token) = next {
                 data["groupNextToken"] = token.into();
@@ -90,6 +90,15 @@ async fn rules(
         }
         (Err(response), _) => response,
     }
+}
+
+/// The number of waiting messages includes those of hidden rules, so a user with a selector does not get it.
+fn shown(delivery: &Delivery, is_bounded: bool) -> serde_json::Value {
+    let mut shown = json!(delivery);
+    if is_bounded && let Some(fields) = shown.as_object_mut() {
+        fields.remove("waiting");
+    }
+    shown
 }
 
 async fn alerts(State(shared): State<Arc<Shared>>, tenant: Result<Bounded, ApiError>) -> Response {

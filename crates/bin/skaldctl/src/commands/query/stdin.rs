@@ -1,7 +1,7 @@
 //! `query --stdin`: runs a log query over stdin, without a server.
 
 use skald_files::{Chunk, read_lines};
-use skald_logql::{Optimizations, PlainSearch, parse_log_selector_allow_empty, syntax::ast::LogExpr};
+use skald_logql::{Hint, Optimizations, PlainSearch, parse_log_selector_allow_empty, syntax::ast::LogExpr};
 use skald_logql_engine::{LogEntry, LogEvaluator, LogParams};
 use skald_model::{Direction, Labels, RowsBuilder, Timestamp};
 
@@ -19,6 +19,9 @@ pub(crate) fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<()> {
         if !session.is_logcli && PlainSearch::of(&args.query).is_some() { PlainSearch::of(&text) } else { None };
     let logql = plain.map_or_else(|| text.clone(), |plain| plain.to_logql(""));
     let query = parse_log_selector_allow_empty(&logql).map_err(|error| error.with_hint(&logql))?;
+    if !session.is_logcli {
+        session.report(&Hint::warnings(&logql), None);
+    }
     let mut printer = Printer::to_stdout(session, &args.output);
     let mut time = session.now;
     let print = |chunk: Chunk| {

@@ -192,7 +192,18 @@ mod tests {
         ] {
             assert_eq!(expand_comparisons(text), expect);
         }
-        for pasted in ["'info'", "KeyError: 'info'", "a != b", "a!=b", "a:!=", "(a:!=)", "a:'b',", "a:'it's'", "*:'a'", "a:>'1 2'"] {
+        for pasted in [
+            "'info'",
+            "KeyError: 'info'",
+            "a != b",
+            "a!=b",
+            "a:!=",
+            "(a:!=)",
+            "a:'b',",
+            "a:'it's'",
+            "*:'a'",
+            "a:>'1 2'",
+        ] {
             assert_eq!(expand_comparisons(pasted), pasted);
         }
     }

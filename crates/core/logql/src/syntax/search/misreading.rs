@@ -188,7 +188,8 @@ fn ordering(found: &Captures<'_>, is_attached: bool) -> Option<(usize, Meant)> {
     }
     let read = |limit: &str| level_list(op, limit).map(|_| format!("{}{limit}", op.symbol())).or(unquoted(op, limit));
     let limit = value.as_str().trim_matches(['"', '\'', '“', '”']);
-    let is_in_valid_quotes = ['"', '\''].into_iter().any(|mark| value.as_str().strip_circumfix(mark, mark) == Some(limit));
+    let is_in_valid_quotes =
+        ['"', '\''].into_iter().any(|mark| value.as_str().strip_circumfix(mark, mark) == Some(limit));
     if is_valid_form && read(limit).is_some() && (is_in_valid_quotes || limit == value.as_str()) {
         return None;
     }

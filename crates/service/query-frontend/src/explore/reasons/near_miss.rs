@@ -5,10 +5,7 @@ use std::{net::IpAddr, sync::LazyLock};
 use regex::{Captures, Regex};
 use skald_logql::{
     LogExpr, field_names, nameable, parse_log_selector_allow_empty,
-    syntax::{
-        ast::{Search, Stage},
-        quote,
-    },
+    syntax::{Misreading, ast::Stage, quote},
 };
 
 const NAME: &str = r"[A-Za-z_@[^\s[:ascii:]]][-\w.@[^\s[:ascii:]]]*";
@@ -33,13 +30,13 @@ pub(super) fn rewrites(log: &LogExpr) -> Vec<Rewrite> {
     });
     let Some((at, typed)) = searches.next() else { return Vec::new() };
     let rewrite = |words: String, stages: String, cause: Option<String>| {
-        let added = parse_log_selector_allow_empty(&format!("{{}} {stages}")).ok()?.stages;
-        let search = Search::parse(&words).ok()?;
+        let search = if words.is_empty() { String::new() } else { format!("| search {}", quote(&words)) };
+        let added = parse_log_selector_allow_empty(&format!("{{}} {search} {stages}")).ok()?.stages;
         if words == typed {
             return None;
         }
         let mut log = log.clone();
-        log.stages.splice(at..=at, (!words.is_empty()).then_some(Stage::Search(search)).into_iter().chain(added));
+        log.stages.splice(at..=at, added);
         let shown = if stages.is_empty() { words.clone() } else { log.to_string() };
         Some(Rewrite { log, search: stages.is_empty().then_some(words), shown, cause })
     };
@@ -69,37 +66,15 @@ fn replaced(text: &str, regex: &Regex, mut change: impl FnMut(&Captures<'_>) -> 
     regex.replace_all(text, replace).into_owned()
 }
 
-/// Rewrites `a=1`, `a>=1`, `a: 1`, `a:5xx`, `a:[1 TO 2]` and `or`.
+/// Corrects the misread words. Unlike their warning, it also guesses at `a: 1` and `5xx`, which are common in pasted text.
 fn with_operators(text: &str) -> String {
-    static COMPARISON: LazyLock<Regex> = LazyLock::new(|| {
-        outside_phrases(&format!(
-            r"(?<not>-)?(?<name>{NAME})(?<op>\s*(?:[=!<>]=|[=<>])\s*|: )(?<value>{PHRASE}|[^\s)]+)"
-        ))
+    static GUESS: LazyLock<Regex> =
+        LazyLock::new(|| outside_phrases(&format!(r"(?:(?<name>-?{NAME}): +|(?<not>-?)(?<class>[1-5](?i:xx))\b)")));
+    let text = replaced(text, &GUESS, |found| match found.name("name") {
+        Some(name) => Some(format!("{}:", name.as_str())),
+        None => Some(format!("{}status:{}", &found["not"], &found["class"])),
     });
-    static CLASS: LazyLock<Regex> =
-        LazyLock::new(|| outside_phrases(&format!(r"(?<not>-)?(?:(?<name>{NAME}):=?)?(?<digit>[1-5])(?i:xx)\b")));
-    static RANGE: LazyLock<Regex> =
-        LazyLock::new(|| outside_phrases(&format!(r"(?<name>-?{NAME}):\[(?<from>[\w.]+) (?i:to) (?<to>[\w.]+)\]")));
-    static OPERATOR: LazyLock<Regex> = LazyLock::new(|| outside_phrases(r"(?<word>[^\s(]+)"));
-
-    let text = replaced(text, &COMPARISON, |found| {
-        let op = found["op"].trim();
-        let not = if found.name("not").is_some() == (op == "!=") { "" } else { "-" };
-        let comparison = if op.starts_with(['<', '>']) { op } else { "" };
-        Some(format!("{not}{}:{comparison}{}", &found["name"], &found["value"]))
-    });
-    let text = replaced(&text, &CLASS, |found| {
-        let [not, name] = [("not", ""), ("name", "status")].map(|(group, or)| found.name(group).map_or(or, Into::into));
-        Some(format!("{not}{name}:(>={0}00 <={0}99)", &found["digit"]))
-    });
-    let text =
-        replaced(&text, &RANGE, |found| Some(format!("{}:(>={} <={})", &found["name"], &found["from"], &found["to"])));
-    replaced(&text, &OPERATOR, |found| match &*found["word"].to_ascii_lowercase() {
-        "or" | "||" => Some("OR".to_owned()),
-        "and" | "&&" => Some("AND".to_owned()),
-        "not" => Some("NOT".to_owned()),
-        _ => None,
-    })
+    Misreading::of(&text).and_then(|misreading| misreading.corrected).unwrap_or(text)
 }
 
 /// Returns `text` without its subnets, and the stages that test these. Only a condition on all lines can be a stage.
@@ -158,6 +133,7 @@ mod tests {
             ("status=502", &["status:502"]),
             (r#"a.b == "x=1" (c >= 5 d!=e) f: 1"#, &[r#"a.b:"x=1" (c:>=5 -d:e) f:1"#]),
             ("결과=실패 код:5xx", &["결과:실패 код:(>=500 <=599)"]),
+            ("level>=warn", &["level:>=warn"]),
             ("status:5xx", &["status:(>=500 <=599)"]),
             ("code=4XX 5xx", &["code:(>=400 <=499) status:(>=500 <=599)"]),
             ("status:[500 TO 504]", &["status:(>=500 <=504)"]),

@@ -41,13 +41,13 @@ pub(crate) struct Reason {
     lacks_streams: bool,
 }
 
-/// A query like the empty one that finds lines.
+/// A query that the user has probably meant.
 #[derive(Debug, Serialize)]
-struct Suggestion {
-    query: String,
+pub(crate) struct Suggestion {
+    pub(crate) query: String,
     /// Its plain search, unless it needs further stages.
     #[serde(skip_serializing_if = "Option::is_none")]
-    search: Option<String>,
+    pub(crate) search: Option<String>,
 }
 
 impl Reason {

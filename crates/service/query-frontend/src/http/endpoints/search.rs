@@ -2,21 +2,21 @@
 
 use bytes::Bytes;
 use serde_json::json;
-use skald_logql::PlainSearch;
+use skald_logql::{Hint, PlainSearch};
 use skald_model::SERVICE_NAME_LABEL;
 
 use super::{Call, parsed};
 use crate::{
     engine::Engine,
     error::QueryError,
-    explore::{Inquiry, list_labels},
+    explore::{Inquiry, Suggestion, list_labels},
     request::{self, StreamsRequest, check},
 };
 
 /// Number of other labels that are tried if some streams lack `service_name`.
 const LABELS_TRIED_MAX: usize = 8;
 
-/// Serves the LogQL of a plain search. LogQL is returned as it is.
+/// Serves the LogQL of a plain search. LogQL is returned as it is. Either may come with the query that was probably meant.
 pub(super) async fn query(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
     let text = call.params.get("query").to_owned();
     let typed = text.clone();
@@ -27,12 +27,22 @@ pub(super) async fn query(engine: &Engine, call: &Call) -> Result<Bytes, QueryEr
         format!("streams without the label {SERVICE_NAME_LABEL} are not searched: begin with a selector to search them")
     });
     let label = common.unwrap_or_else(|| SERVICE_NAME_LABEL.to_owned());
-    let query = engine
-        .dispatcher
-        .work(move || Ok(PlainSearch::of(&text).map(|plain| plain.to_logql(&label)).unwrap_or(text)))
-        .await?;
-    let data = json!({"query": query, "plain": selects.is_some()});
-    Ok(json!({"status": "success", "data": data, "warnings": Vec::from_iter(warning)}).to_string().into())
+    let translate = move || {
+        let (query, hint, warnings) = match PlainSearch::of(&text) {
+            Some(plain) => {
+                let hint = Hint::of_search(plain, &label);
+                let message = hint.as_ref().map(|hint| hint.message.clone());
+                (plain.to_logql(&label), hint, Vec::from_iter(warning.into_iter().chain(message)))
+            }
+            None => (text.clone(), Hint::of_invalid(&text, SERVICE_NAME_LABEL), Hint::warnings(&text)),
+        };
+        let mut data = json!({"query": query, "plain": selects.is_some()});
+        if let Some(Hint { query: Some(query), search, .. }) = hint {
+            data["suggestion"] = json!(Suggestion { query, search });
+        }
+        Ok(json!({"status": "success", "data": data, "warnings": warnings}).to_string().into())
+    };
+    engine.dispatcher.work(translate).await
 }
 
 /// Returns a label that all visible streams of the range have, since a selector cannot be empty.
