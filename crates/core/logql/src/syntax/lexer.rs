@@ -69,7 +69,7 @@ pub(crate) fn tokens(query: &str, range_unit: RangeUnit) -> Vec<Token> {
 pub(crate) fn search_texts(query: &str) -> Vec<String> {
     let tokens = tokens(query, RangeUnit::Millisecond);
     let text = |[before, last, string]: &[Token; 3]| {
-        let is_named = |token: &Token, name| matches!(&token.value, Value::Text(it) if it == name);
+        let is_named = |token: &Token, name: &str| matches!(&token.value, Value::Text(it) if it == name);
         let is_stage = before.kind == Kind::Pipe && is_named(last, "search");
         let is_alias = is_named(before, SEARCH) && last.kind == Kind::Eq;
         match &string.value {

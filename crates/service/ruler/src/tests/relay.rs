@@ -218,8 +218,8 @@ async fn every_ruler_shows_the_last_delivery_and_a_refusal_starts_no_relay() {
 
 #[tokio::test]
 async fn only_a_user_without_a_selector_sees_how_many_messages_wait() {
-    let ((_, url), token) = (Receivers::start().await, skald_access::TokenHash::of(b"t"));
-    let running = Running::start(&ring(), "a", receivers(&url, "blocked"), Limits::default()).await;
+    let ((_, url), gossip, token) = (Receivers::start().await, ring(), skald_access::TokenHash::of(b"t"));
+    let running = Running::start(&gossip, "a", receivers(&url, "blocked"), Limits::default()).await;
     running.send(i64::MAX);
     let webhook = || running.ruler.deliveries().into_iter().find(|(_, it)| it.waiting == 1);
     wait_for("a waiting message", webhook).await;

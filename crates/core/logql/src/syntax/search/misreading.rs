@@ -158,7 +158,7 @@ fn test(text: &str, has_field: bool) -> Option<(usize, Meant)> {
         "!" if !is_attached => return None,
         "~" | "=~" | "!~" => Err(NO_REGEX),
         // In `user= took=5`, the first value is empty.
-        "=" if !has_colon && found["before"].is_empty() && !found["after"].is_empty() => return None,
+        _ if !has_colon && found["before"].is_empty() && !found["after"].is_empty() => return None,
         _ => {
             let equals = if has_colon && op != "!" { "=" } else { "" };
             let value = value.strip_circumfix('“', '”').map_or_else(|| value.to_owned(), |it| format!("\"{it}\""));
