@@ -35,6 +35,8 @@ marks! {
     FullTextIndex,
     /// It has excluded a page.
     FullTextSkip,
+    /// The search for deleted rows has spared other rows the test of a delete request.
+    DeleteSearch,
     /// A summary has counted rows.
     SummaryCount,
     /// The index of a section has counted rows.

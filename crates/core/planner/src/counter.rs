@@ -147,7 +147,7 @@ fn uniform_groups(
     groups
 }
 
-fn members(histogram: &Histogram, group: usize) -> Range<usize> {
+pub(crate) fn members(histogram: &Histogram, group: usize) -> Range<usize> {
     let Range { start, end } = histogram.streams_of(group);
     start as usize..end as usize
 }

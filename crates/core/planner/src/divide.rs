@@ -71,15 +71,44 @@ impl Planner<'_> {
     fn add_unique(&mut self, mut slice: Slice, hiding: Option<&Hiding>) {
         let Some(hiding) = hiding else { return self.add(slice, Action::Rows(Reason::ManyRules)) };
         self.take(&mut slice, &hiding.maybe_expired, Action::Rows(Reason::Retention));
-        self.take(&mut slice, &hiding.maybe_deleted, Action::Rows(Reason::DeleteRequest));
-        if !slice.is_empty() {
-            self.add_visible(slice);
+        let tested = slice.at(slice.times.intersection(&hiding.maybe_deleted));
+        let doubtful = if tested.is_empty() { Vec::new() } else { self.table.maybe_deleted(&tested) };
+        if let Some(groups) = self.shared_cells(&slice, &doubtful) {
+            // A cell is counted only for all its streams, so these stay together at the times without a doubt.
+            self.add_visible(slice.of(slice.streams.without(&groups.streams)));
+            self.add_visible(groups.at(slice.times.without(&groups.times)));
+            slice = groups;
         }
+        for Slice { streams, times } in doubtful {
+            slice.streams = slice.streams.without(&streams);
+            let mut own = slice.of(streams);
+            self.take(&mut own, &times, Action::Rows(Reason::DeleteRequest));
+            self.add_visible(own);
+        }
+        self.add_visible(slice);
+    }
+
+    /// Widens the `doubtful` parts of `slice` to the groups of the histogram, if the query counts cells of several streams.
+    fn shared_cells(&self, slice: &Slice, doubtful: &[Slice]) -> Option<Slice> {
+        let divides_streams = doubtful.iter().any(|part| part.streams != slice.streams);
+        if !divides_streams || !matches!(self.need, Need::Counts(_)) || !self.need.can_count(self.table) {
+            return None;
+        }
+        let histogram = self.table.histogram()?;
+        if histogram.groups() == self.table.streams().len() {
+            return None;
+        }
+        let Slice { streams, times } = Slice::around(doubtful);
+        let is_near = |stream| streams.overlaps(counter::members(&histogram, histogram.group_of(stream)));
+        Some(Slice { streams: slice.streams.filter(is_near), times })
     }
 
     /// Adds rows without copies of which none is hidden.
     fn add_visible(&mut self, slice: Slice) {
         let Self { table, need, .. } = *self;
+        if slice.is_empty() {
+            return;
+        }
         if matches!(need, Need::Lines) {
             return self.add(slice, Action::Rows(Reason::Query));
         }

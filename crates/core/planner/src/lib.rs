@@ -4,6 +4,7 @@
 //! right for it. The caller executes them, and decides nothing more about retention, delete requests or copies.
 //!
 //! - `classes`: the streams that have the same rows hidden.
+//! - [`DeleteMatches`]: the rows of a section that need no test of delete requests any more.
 //! - `need`: the requirements of a query. `counter`: the rows that it can take from counts.
 //! - [`plan_counts()`] and [`presence()`] apply the plan to summaries and to listings.
 //! - [`StoreCost`] turns the bytes that pages lack into batches and requests.
@@ -14,6 +15,7 @@ mod classes;
 mod cost;
 mod counter;
 mod divide;
+mod matches;
 mod need;
 mod piece;
 mod presence;
@@ -24,6 +26,7 @@ mod tests;
 pub use cost::{BatchedPage, StoreCost, total_bytes};
 pub use counter::{Counter, Sum};
 pub use divide::{plan, plan_counts};
+pub use matches::DeleteMatches;
 pub use need::Need;
 pub use piece::{Action, Piece, Reason};
 pub use presence::{Presence, presence};

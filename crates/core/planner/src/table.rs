@@ -24,6 +24,11 @@ pub trait StreamTable {
     fn resolution(&self) -> Resolution {
         Resolution::ServiceMinutes
     }
+
+    /// Returns parts of `tested` with disjoint streams. They contain all its rows that delete requests hide by a test.
+    fn maybe_deleted(&self, tested: &Slice) -> Vec<Slice> {
+        vec![tested.clone()]
+    }
 }
 
 impl StreamTable for Streams {
@@ -60,6 +65,14 @@ impl Slice {
     /// Returns the same streams at other `times`.
     pub fn at(&self, times: TimeSet) -> Self {
         Self { streams: self.streams.clone(), times }
+    }
+
+    /// Returns the smallest slice that contains all `slices`.
+    pub(crate) fn around(slices: &[Self]) -> Self {
+        Self {
+            streams: slices.iter().flat_map(|slice| slice.streams.iter()).collect(),
+            times: TimeSet::union(slices.iter().flat_map(|slice| slice.times.ranges()).copied()),
+        }
     }
 
     /// True if it has no stream or no time.

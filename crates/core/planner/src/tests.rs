@@ -14,7 +14,10 @@ use skald_segment::{
     Histogram, Level, ObjectWriter, SectionIndex, SectionKey, StreamMeta, Streams, WriterOptions, sort_rows,
 };
 
-use crate::{Action, Need, Piece, Reason, Size, Slice, StreamTable, classes::CLASSES_MAX, plan, plan_counts, presence};
+use crate::{
+    Action, DeleteMatches, Need, Piece, Reason, Size, Slice, StreamTable, classes::CLASSES_MAX, plan, plan_counts,
+    presence,
+};
 
 const SECOND: i64 = 1_000_000_000;
 const MINUTE: i64 = 60 * SECOND;
@@ -37,6 +40,7 @@ fn random_times(random: &mut Random) -> TimeSet {
 struct Table {
     index: SectionIndex,
     rows: Rows,
+    matches: DeleteMatches,
 }
 
 impl StreamTable for Table {
@@ -50,6 +54,10 @@ impl StreamTable for Table {
 
     fn histogram(&self) -> Option<Arc<Histogram>> {
         self.index.histogram().unwrap()
+    }
+
+    fn maybe_deleted(&self, tested: &Slice) -> Vec<Slice> {
+        self.matches.doubtful(tested)
     }
 }
 
@@ -79,7 +87,7 @@ impl Table {
         let (object, directory) = writer.finish(None).unwrap();
         let entry = &directory.sections[0];
         let region = Bytes::from(object).slice(entry.index.start as usize..entry.index.end as usize);
-        Self { index: SectionIndex::decode(entry, &region).unwrap(), rows }
+        Self { index: SectionIndex::decode(entry, &region).unwrap(), rows, matches: DeleteMatches::default() }
     }
 
     fn random(random: &mut Random) -> Self {
@@ -94,6 +102,17 @@ impl Table {
             )
         };
         Self::new((0..count).map(|_| row()))
+    }
+
+    /// Finds the minutes of the deleted rows in `slice`.
+    fn search(&mut self, slice: &Slice, visible: &mut Visible) {
+        let is_deleted = visible.deleted(&self.rows).unwrap();
+        let mut found = BTreeMap::<_, Vec<_>>::new();
+        for (row, stream) in self.rows_in(slice).into_iter().filter(|(row, _)| is_deleted[*row]) {
+            let at = Timestamp(self.rows.timestamps[row]);
+            found.entry(stream).or_default().push(self.resolution().whole_cells((at, at.next())));
+        }
+        self.matches.add(slice, &found);
     }
 
     fn all(&self) -> Slice {
@@ -207,8 +226,12 @@ fn each_row_is_in_one_piece_whose_action_is_right_for_it() {
     let mut seen = BTreeMap::new();
     for seed in 0..600 {
         let random = &mut Random::mmix(seed);
-        let table = Table::random(random);
+        let mut table = Table::random(random);
         let (mut visible, is_hidden) = hide(&table, random);
+        for _ in 0..seed % 3 {
+            let searched = table.all().with_streams(|_| random.below(5) > 0).at(random_times(random));
+            table.search(&searched, &mut visible);
+        }
         let dropped = random.one_of(&[4, 1000]);
         let scope = table.all().with_streams(|_| random.below(dropped) > 0).at(random_times(random));
         let copies =
@@ -267,6 +290,31 @@ fn only_the_rows_that_a_request_tests_lose_their_columns() {
         let shown =
             pieces.iter().map(|piece| format!("{} {}", piece.action.describe().0, table.rows_in(&piece.slice).len()));
         assert_eq!(shown.collect::<Vec<_>>().join(", "), expect, "{query}");
+    }
+}
+
+#[test]
+fn a_search_leaves_only_the_minutes_of_its_matches_to_the_rows() {
+    // With many pods, the streams of a service share their cells.
+    for (pods, has_shared_cells) in [(2, false), (2000, true)] {
+        let random = &mut Random::mmix(1);
+        let mut row = || (random.one_of(&["a", "b"]), random.below(pods) as i64, random_time(random), "y");
+        let mut rows = Vec::from_iter((0..20_000).map(|_| row()));
+        rows[0] = ("a", 0, 5 * MINUTE, "x");
+        let mut table = Table::new(rows.clone());
+        assert_eq!(table.histogram().unwrap().groups() == 2, has_shared_cells);
+        let mut visible = deleting([(r#"{} |= "x""#, END)]);
+        table.search(&table.all(), &mut visible);
+        let pieces = plan(&table, &table.all(), &visible, None, Need::Counts(&count_by("service_name", 60)));
+        check(&table, &table.all(), &pieces, &visible.deleted(&table.rows).unwrap(), "service_name", 60);
+        let planned = |action| {
+            let pieces = pieces.iter().filter(|piece| piece.action.describe().0 == action);
+            pieces.map(|piece| table.rows_in(&piece.slice).len()).sum::<usize>()
+        };
+        rows.retain(|&(service, _, time, _)| service == "a" && (time - 1) / MINUTE == 4);
+        let of_stream = rows.iter().filter(|(_, pod, ..)| *pod == 0).count();
+        let of_neighbours = if has_shared_cells { rows.len() - of_stream } else { 0 };
+        assert_eq!(["rows", "columns"].map(planned), [of_stream, of_neighbours]);
     }
 }
 

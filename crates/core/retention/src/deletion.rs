@@ -171,6 +171,18 @@ impl Deletion {
         self.pipeline.is_some()
     }
 
+    /// Returns a query without matchers that passes all covered rows. It may pass more, so it only finds candidates.
+    pub fn candidate_query(&self) -> LogExpr {
+        // A row on which a template reaches its limit is covered, whatever the later stages say.
+        let stages = self.stages.iter().take_while(|it| !matches!(it, Stage::LineFormat(_) | Stage::LabelFormat(_)));
+        let mut query = LogExpr { matchers: Vec::new(), stages: stages.cloned().collect() };
+        // A query would give the parsed labels other names.
+        while query.parses_after_removal() {
+            query.stages.pop();
+        }
+        query
+    }
+
     pub(crate) fn stages(&self) -> &[Stage] {
         &self.stages
     }

@@ -161,6 +161,16 @@ impl Visible {
         })
     }
 
+    /// Returns for each row whether a deletion covers it, expired or not.
+    ///
+    /// # Errors
+    /// When the pipeline of a deletion fails.
+    pub fn deleted(&mut self, rows: &Rows) -> Result<Vec<bool>, QueryError> {
+        let mut deleted = vec![false; rows.len()];
+        self.deletions.mark(rows, &mut deleted)?;
+        Ok(deleted)
+    }
+
     /// Returns for each row whether it has expired, or lies before the cutoff.
     pub fn expired(&self, rows: &Rows) -> Vec<bool> {
         let mut expired = vec![false; rows.len()];

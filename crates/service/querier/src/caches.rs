@@ -1,6 +1,7 @@
 //! The caches of decoded values in the memory of a querier. Stored bytes are in [`skald_cache`].
 
 mod comparisons;
+mod delete_matches;
 mod deletions;
 mod descriptions;
 mod indexes;
@@ -15,11 +16,13 @@ use skald_memory::Shrinkable;
 use skald_model::RowSums;
 use skald_segment::{Summary, UnitList};
 
+pub(crate) use delete_matches::MatchesKey;
 pub(crate) use indexes::{CachedIndexPart, Decoded, IndexPartName};
 pub(crate) use keys::{ContentHash, SectionId};
 pub(crate) use write_only::WriteOnly;
 
 use comparisons::Comparisons;
+use delete_matches::KnownMatches;
 use deletions::IdleDeletions;
 use descriptions::Descriptions;
 use indexes::IndexCache;
@@ -38,6 +41,7 @@ pub(crate) struct Caches {
     pub(crate) descriptions: Descriptions,
     pub(crate) comparisons: Comparisons,
     pub(crate) deletions: IdleDeletions,
+    pub(crate) delete_matches: KnownMatches,
     /// `None` for a section without any. They outlast the indexes from which they come.
     pub(crate) row_sums: Cache<SectionId, Option<Arc<RowSums>>>,
     /// By the key of their object.
@@ -54,6 +58,7 @@ impl Caches {
             descriptions: Descriptions::new(memory),
             comparisons: Comparisons::new(memory),
             deletions: IdleDeletions::new(memory),
+            delete_matches: KnownMatches::new(memory),
             row_sums: Cache::new((memory / MEMORY_PER_ROW_SUMS).clamp(1, ROW_SUMS_MAX) as usize),
             summaries: Overwritten::summaries(memory),
             unit_lists: Overwritten::unit_lists(memory),
@@ -61,8 +66,8 @@ impl Caches {
     }
 
     /// The lists and the sums are small, and needed all the time, so they stay.
-    fn shrinkable(&self) -> [&dyn Shrinkable; 5] {
-        [&self.indexes, &self.descriptions, &self.comparisons, &self.deletions, &self.summaries]
+    fn shrinkable(&self) -> [&dyn Shrinkable; 6] {
+        [&self.indexes, &self.descriptions, &self.comparisons, &self.deletions, &self.delete_matches, &self.summaries]
     }
 }
 

@@ -89,6 +89,8 @@ pub(crate) struct LateReads {
     pub(crate) scans: AtomicU64,
     /// Batches of pages in the prefilter passes of log queries.
     pub(crate) prefilters: AtomicU64,
+    /// Parts of sections that are searched for deleted rows before their read.
+    pub(crate) deletes: AtomicU64,
 }
 
 /// Nanoseconds, see [`pb::TaskTimes`].

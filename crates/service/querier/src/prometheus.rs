@@ -73,8 +73,8 @@ impl PrometheusMetrics {
         ] {
             self.unfolded_rows.get_or_create(&[("path", path)]).inc_by(rows.load(Relaxed));
         }
-        let LateReads { indexes, scans, prefilters } = &cost.late_reads;
-        for (kind, reads) in [("index", indexes), ("scan", scans), ("log", prefilters)] {
+        let LateReads { indexes, scans, prefilters, deletes } = &cost.late_reads;
+        for (kind, reads) in [("index", indexes), ("scan", scans), ("log", prefilters), ("delete", deletes)] {
             self.staged_reads.get_or_create(&[("kind", kind)]).inc_by(reads.load(Relaxed));
         }
         for (tier, bytes) in [

@@ -26,7 +26,7 @@ mod scope;
 
 use std::{ops::ControlFlow, sync::Arc};
 
-use skald_model::{TimeRange, TimeSet, Timestamp, Writer};
+use skald_model::{TimeSet, Writer};
 use skald_segment::Level;
 use skald_server::TimeSlice;
 use skald_wire::pb;
@@ -46,9 +46,16 @@ pub(crate) use read::{
 pub(crate) use scope::Scope;
 
 use crate::{cost::add, cpu::Compute, error::Failure};
-use choose::{duplicates::CopySearch, inventory::Inventory, portions::Portion, prune, summaries::LargeWindows};
+use choose::{
+    duplicates::CopySearch,
+    inventory::Inventory,
+    portions::Portion,
+    prune,
+    summaries::{LargeWindows, span_of},
+};
 use open::{
     context::ReadContext,
+    delete_keys::times_of,
     ingester_query::IngesterQuery,
     loki_imports::LokiImports,
     memory_sections,
@@ -141,7 +148,7 @@ impl<Q: IngesterQuery> Snapshot<Q> {
                 continue;
             }
 
-            let windows = Arc::new(LargeWindows::new(view.windows, view.is_abridged, &unloaded, &memory_times));
+            let windows = Arc::new(LargeWindows::new(view.windows, view.is_abridged, &scope, &unloaded, &memory_times));
             let unread = TimeSet::from(scope.range).without(&scope.summarised);
 
             // 5. Sections without a matching row. No copy of their rows can match, so no merge needs them either.
@@ -175,8 +182,9 @@ impl<Q: IngesterQuery> Snapshot<Q> {
         plan: impl FnOnce(&ReadContext, Inventory, &TimeSlice) -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
         // 4. The indexes of the sections.
-        let ReadContext { attempt, scope, .. } = &*self.context;
+        let ReadContext { attempt, scope, delete_keys, .. } = &*self.context;
         let listed_count = listed.len();
+        let spans = if delete_keys.is_some() { listed.iter().map(span_of).collect() } else { Vec::new() };
         let sections = section::load(attempt, listed, &self.context.stream_need, &scope.streams()).await?;
         let loaded_count = sections.len();
 
@@ -187,6 +195,9 @@ impl<Q: IngesterQuery> Snapshot<Q> {
         let job = self.context.compute(move |context, time_slice| {
             let scope = &context.scope;
             let sections = section::select(sections, &scope.expr.matchers, &scope.streams(), &span, time_slice)?;
+            if let Some(keys) = &context.delete_keys {
+                keys.recall(&spans, &sections);
+            }
             let copies = vec![None; sections.len()];
             let inventory = Inventory {
                 span,
@@ -230,8 +241,4 @@ fn with_unfolded_rows(finished: &[pb::Deletion], sections: &[Listed], memory_tim
     let flushed = sections.iter().filter(|(_, entry)| entry.level == Level::FLUSHED).map(|(_, entry)| entry.times());
     let unfolded = TimeSet::union(flushed.chain(memory_times.ranges().iter().copied()));
     finished.iter().filter(|request| unfolded.overlaps(times_of(request))).cloned().collect()
-}
-
-fn times_of(request: &pb::Deletion) -> TimeRange {
-    (Timestamp(request.from_ns), Timestamp(request.through_ns).next())
 }

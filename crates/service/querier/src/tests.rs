@@ -7,6 +7,7 @@ mod copies;
 mod counting;
 mod damage;
 mod dashboards;
+mod delete_search;
 mod demoted;
 mod detected_fields;
 mod expired;

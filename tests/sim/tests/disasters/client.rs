@@ -11,7 +11,7 @@ use tokio::task::JoinHandle;
 use crate::{
     environment::{DAY, Environment, HOUR, SECOND},
     http::{Parameters, Server},
-    line::{Filter, Label, Line, Stream, TENANTS},
+    line::{Filter, Label, Line, Stage, Stream, TENANTS},
     question::{Kind, Question, Refusal, Tally},
     reference::{Reference, Removal},
     scenario::SHORT_PERIOD,
@@ -170,7 +170,12 @@ impl Client {
     }
 
     pub(crate) fn delete_any(&mut self, compactor: &Server) {
-        let (tenant, filter) = (self.environment.choose(&TENANTS), Filter::any(&self.environment, 2));
+        let (tenant, mut filter) = (self.environment.choose(&TENANTS), Filter::any(&self.environment, 2));
+        filter.stage = match (filter.stage, self.environment.below(3)) {
+            (_, 0) => Stage::Fast,
+            (Stage::Text(kind), 1) => Stage::Without(kind),
+            (stage, _) => stage,
+        };
         self.delete(compactor, tenant, filter, self.environment.choose(&[5, 1200, 2 * 24 * 3600]));
     }
 

@@ -13,7 +13,7 @@ pub(crate) const FLUSH_IN_LOOKUP: &str = "flushes during lookups";
 pub(crate) const CUTOFF: &str = "cutoffs";
 
 /// The services' own counters of mechanisms.
-pub(crate) const METRICS: [&str; 7] = [
+pub(crate) const METRICS: [&str; 8] = [
     "loki_query_frontend_result_cache_hits_total",
     "skald_compactor_deleted_rows_total",
     "skald_compactor_expired_rows_total",
@@ -21,6 +21,7 @@ pub(crate) const METRICS: [&str; 7] = [
     r#"skald_querier_staged_reads_total{kind="index"}"#,
     r#"skald_querier_staged_reads_total{kind="scan"}"#,
     r#"skald_querier_staged_reads_total{kind="log"}"#,
+    r#"skald_querier_staged_reads_total{kind="delete"}"#,
 ];
 
 /// Queriers make up for this bug, so it shows in no answer.

@@ -109,6 +109,10 @@ pub(crate) enum Stage {
     Field(String),
     /// A plain search for a kind, and for a word that only a label has.
     Search(String),
+    /// A regular expression for the tenth of the lines that took less than 100. Most minutes of a stream have none.
+    Fast,
+    /// A line filter against a kind. It would pass a row whose line is not read.
+    Without(String),
 }
 
 /// A log query. The default selects all lines.
@@ -138,6 +142,8 @@ impl Filter {
         match &self.stage {
             Stage::None => selector,
             Stage::Text(kind) => format!(r#"{selector} |= "{kind}""#),
+            Stage::Fast => format!(r#"{selector} |~ `took(=|":)[0-9]{{1,2}}[ ,]`"#),
+            Stage::Without(kind) => format!(r#"{selector} != "{kind}""#),
             Stage::Search(kind) => format!(r#"{selector} | search "SIM kind:{kind} -none""#),
             Stage::Field(kind) => format!(r#"{selector} {} | kind="{kind}""#, parser(tenant)),
         }
@@ -150,6 +156,8 @@ impl Filter {
     pub(crate) fn matches(&self, line: &Line) -> bool {
         let passes_stage = match &self.stage {
             Stage::None => true,
+            Stage::Fast => line.took < 100,
+            Stage::Without(kind) => line.value(Label::Kind) != kind,
             Stage::Text(kind) | Stage::Field(kind) | Stage::Search(kind) => line.value(Label::Kind) == kind,
         };
         passes_stage && self.selects_stream(line)

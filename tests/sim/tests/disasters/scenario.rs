@@ -230,5 +230,6 @@ fn any_thresholds(rng: &mut SmallRng) -> FetchThresholds {
             batch_bytes: any([shipped.store.batch_bytes, 16 << 10, 1 << 10]),
         },
         full_text_gain_min: any([shipped.full_text_gain_min, 0, 0]),
+        delete_search_bytes: any([shipped.delete_search_bytes, 1 << 10, 1]),
     }
 }

@@ -29,6 +29,8 @@ pub struct FetchThresholds {
     pub alone_for: Duration,
     /// The full-text index is used where a search would read at least this many times its bytes. 0 turns that estimate off.
     pub full_text_gain_min: u64,
+    /// Bytes of lines in which a read looks for deleted rows, unless it would restore all of them anyway.
+    pub delete_search_bytes: u64,
     /// The costs of the store.
     pub store: StoreCost,
 }
@@ -46,6 +48,7 @@ impl FetchThresholds {
             read_ahead_bytes: (memory / MEMORY_PART).min(READ_AHEAD_BYTES_MAX),
             alone_for: Duration::from_millis(20),
             full_text_gain_min: 1,
+            delete_search_bytes: 256 << 20,
             store,
         }
     }

@@ -57,6 +57,11 @@ pub(crate) trait Consumer: Send + 'static {
     /// Whether the rows count as processed, in the task's cost and against the tenant's read limit.
     const IS_METERED: bool = true;
 
+    /// Returns whether it may end a scan with [`Failure::Enough`].
+    fn may_end_scan(&self) -> bool {
+        false
+    }
+
     /// Consumes a batch, on a query worker.
     fn consume(&mut self, batch: Batch<'_>, time_slice: &TimeSlice) -> Result<(), Failure>;
 }
@@ -110,7 +115,7 @@ impl<C: Consumer> Delivery<C> {
         let mut consumer = self.consumer.take().expect("a read ends at its first failure");
         let context = self.context.clone();
         let job = self.context.compute(move |_, time_slice| {
-            match work(&mut Outlet { context: &context, time_slice, consumer: &mut consumer }) {
+            match work(&mut Outlet { context: &context, time_slice, consumer: &mut consumer, asks_rows: true }) {
                 result @ (Ok(_) | Err(Failure::Enough)) => Ok((consumer, result)),
                 Err(failure) => Err(failure),
             }
@@ -226,6 +231,8 @@ pub(super) struct Outlet<'a, C> {
     pub(super) context: &'a Arc<ReadContext>,
     pub(super) time_slice: &'a TimeSlice,
     pub(super) consumer: &'a mut C,
+    /// False for the rows of a page of which none is hidden. They may lack the columns that delete requests test.
+    asks_rows: bool,
 }
 
 impl<C: Consumer> Outlet<'_, C> {
@@ -258,7 +265,11 @@ impl<C: Consumer> Outlet<'_, C> {
     ) -> Result<(), Failure> {
         let shared = reading.clone();
         let answer = move |context: &ReadContext, page: &mut Page<S>| shared.answer(context, page);
-        in_order(self.context, self.time_slice, pages, answer, |page, answer| reading.deliver(page, answer, self))
+        let Self { context, time_slice, .. } = *self;
+        in_order(context, time_slice, pages, answer, |page, answer| {
+            let asks_rows = page.source.asks_rows;
+            reading.deliver(page, answer, &mut Outlet { context, time_slice, consumer: self.consumer, asks_rows })
+        })
     }
 
     /// Like [`Outlet::rows`], for the rows of a page. Those that its search has left out count as processed.
@@ -286,7 +297,7 @@ impl<C: Consumer> Outlet<'_, C> {
     pub(super) fn metered_rows(&mut self, rows: Rows, content: Content) -> Result<(), Failure> {
         self.time_slice.check()?;
         let _timer = Timer::start(&self.context.attempt.cost.times.evaluate);
-        let rows = self.context.visible().keep(rows)?;
+        let rows = if self.asks_rows { self.context.visible().keep(rows)? } else { rows };
         if rows.is_empty() {
             return Ok(());
         }

@@ -9,10 +9,12 @@
 //! | `counts` | streams, with each row counted once | statistics |
 //! | `validators` | fingerprints | the results cache |
 //!
-//! `unread` takes them through the portions that no summary has answered.
+//! `unread` takes them through the portions that no summary has answered. `delete_search` finds the rows that
+//! delete requests match, so that scans, counts and listings need not restore the others.
 
 mod column_filter;
 pub(super) mod counts;
+mod delete_search;
 pub(super) mod listing;
 mod listing_bounds;
 pub(super) mod ordered;

@@ -49,7 +49,7 @@ impl Scope {
         Self::new(Arc::new(LogExpr { matchers: Vec::new(), stages: Vec::new() }), range, Optimizations::On)
     }
 
-    fn new(expr: Arc<LogExpr>, range: TimeRange, optimizations: Optimizations) -> Self {
+    pub(super) fn new(expr: Arc<LogExpr>, range: TimeRange, optimizations: Optimizations) -> Self {
         Self {
             page_filter: match optimizations {
                 Optimizations::On => PageFilter::of(&expr),

@@ -188,6 +188,10 @@ impl World {
         deletions.push(pb::Deletion { number, query: query.into(), from_ns, through_ns, arrived_by: 0 });
     }
 
+    pub(super) fn cancel_deletes(&self) {
+        self.gateway.deletions.lock().clear();
+    }
+
     /// Marks all delete requests as completed, for the rows up to the arrival number `arrived_by`.
     pub(super) fn finish_deletes(&self, arrived_by: u64) {
         let done = std::mem::take(&mut *self.gateway.deletions.lock());

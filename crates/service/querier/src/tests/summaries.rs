@@ -136,6 +136,8 @@ async fn answers_equal_those_of_the_sections_under_retention_and_deletes() {
         (None, Some((r#"{app="a"}"#, 50, 250))),
         (None, Some((r#"{pod="3"}"#, 0, 400))),
         (Some(r#"{app="c"}"#), Some((r#"{app="b"} |= "2""#, 170, 200))),
+        (None, Some((r#"{app=~".+"} |~ "line (3|65)0[0-2]?$""#, 0, 400))),
+        (Some(r#"{pod="1"}"#), Some((r#"{pod!="2"} !~ "[0-35-9]""#, 0, 400))),
     ];
     for (stage, (expiring, deleted)) in (0..).zip(stages) {
         if let Some((query, from, to)) = deleted {

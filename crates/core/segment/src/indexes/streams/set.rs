@@ -20,6 +20,11 @@ impl StreamSet {
         self.ranges.is_empty()
     }
 
+    /// Returns the size of its ranges in memory.
+    pub fn heap_bytes(&self) -> usize {
+        self.ranges.capacity() * size_of::<Range<u32>>()
+    }
+
     /// Returns the numbers, ascending.
     pub fn iter(&self) -> impl Iterator<Item = usize> + Clone {
         self.ranges.iter().flat_map(widen)

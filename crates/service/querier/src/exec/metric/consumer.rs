@@ -26,6 +26,10 @@ pub(super) struct MetricConsumer {
 }
 
 impl Consumer for MetricConsumer {
+    fn may_end_scan(&self) -> bool {
+        self.enough_series.is_some()
+    }
+
     fn consume(&mut self, batch: Batch<'_>, time_slice: &TimeSlice) -> Result<(), Failure> {
         match batch {
             Batch::Counts { rows, counts } => return self.push_counts(rows, counts),

@@ -12,6 +12,7 @@ use crate::snapshot::open::section::{SectionSlice, demoted_rows};
 const MERGED_AT_ONCE: usize = 32;
 
 /// The sections of a time span, and their rows that may have copies.
+#[derive(Clone)]
 pub(crate) struct Inventory {
     pub(crate) span: TimeSet,
     /// The sections that have selected streams.

@@ -148,7 +148,7 @@ async fn prune_batch(
 }
 
 /// Adds the columns that retention and delete requests test.
-fn with_tested(context: &ReadContext, columns: Columns) -> Columns {
+pub(crate) fn with_tested(context: &ReadContext, columns: Columns) -> Columns {
     let visible = context.visible();
     let range = context.scope.range;
     let tested = visible.retention_keys(range).map(str::to_owned);

@@ -18,10 +18,13 @@ use skald_wire::pb;
 use crate::{
     cost::Timer,
     error::Failure,
-    snapshot::open::{
-        context::ReadContext,
-        section::{self, Listed},
-        stream_blocks::with_tests,
+    snapshot::{
+        open::{
+            context::ReadContext,
+            section::{self, Listed},
+            stream_blocks::with_tests,
+        },
+        scope::Scope,
     },
 };
 
@@ -36,6 +39,8 @@ pub(crate) struct LargeWindows {
     extents: Vec<TimeRange>,
     /// The times of all rows outside these windows.
     others: TimeSet,
+    /// The sections of the view that may have selected streams.
+    opened: BTreeSet<SectionSpan>,
     /// Whether the view omits the sections of the windows.
     pub(crate) is_abridged: bool,
 }
@@ -63,6 +68,8 @@ pub(crate) struct ValidSummary {
     pub(crate) selected: StreamSet,
     /// The times of the range at which it has all rows of the tenant.
     pub(crate) times: TimeSet,
+    /// The times at which a delete request may match in the selected streams of one of its sections.
+    maybe_deleted: TimeSet,
     _reservation: Arc<Reservation>,
 }
 
@@ -71,6 +78,7 @@ impl LargeWindows {
     pub(crate) fn new(
         windows: Vec<pb::LargeWindow>,
         is_abridged: bool,
+        scope: &Scope,
         listed: &[Listed],
         memory_times: &TimeSet,
     ) -> Self {
@@ -82,7 +90,17 @@ impl LargeWindows {
         let outside = listed.iter().map(span_of).filter(|span| !inside.contains(span)).map(|span| span.times);
         let others = TimeSet::union(outside.chain(memory_times.ranges().iter().copied()));
         let extents = windows.iter().map(|window| extent(spans(window))).collect();
-        Self { windows, extents, others, is_abridged }
+        let streams = scope.streams();
+        let opened = listed.iter().filter(|(_, entry)| section::may_hold(entry, &scope.expr.matchers, &streams));
+        Self { windows, extents, others, opened: opened.map(span_of).collect(), is_abridged }
+    }
+
+    /// Returns [`ValidSummary::maybe_deleted`].
+    fn maybe_deleted(&self, context: &ReadContext, summary: &Summary) -> TimeSet {
+        let range = context.scope.range;
+        let Some(keys) = &context.delete_keys else { return TimeSet::from(range) };
+        let selected = summary.sections().iter().filter(|span| self.is_abridged || self.opened.contains(span));
+        TimeSet::union(selected.flat_map(|span| keys.doubtful_times(span, range)))
     }
 
     /// Estimates the bytes of lines in the omitted sections that have rows at `times`.
@@ -175,7 +193,8 @@ impl Candidate {
         let table = with_tests(&scope.expr.matchers, |tests| summary.streams_for(tests));
         let table = table.inspect_err(|error| discard(context, &object, error)).ok()?;
         let selected = section::select_streams(&table, &scope.expr.matchers, &scope.streams());
-        Some(ValidSummary { object, summary, table, selected, times, _reservation: self.reservation })
+        let maybe_deleted = self.windows.maybe_deleted(context, &summary);
+        Some(ValidSummary { object, summary, table, selected, times, maybe_deleted, _reservation: self.reservation })
     }
 }
 
@@ -234,6 +253,10 @@ impl StreamTable for SummaryTable<'_> {
 
     fn resolution(&self) -> Resolution {
         self.resolution
+    }
+
+    fn maybe_deleted(&self, tested: &Slice) -> Vec<Slice> {
+        vec![tested.at(tested.times.intersection(&self.valid.maybe_deleted))]
     }
 }
 

@@ -3,10 +3,11 @@
 use std::{borrow::Borrow, collections::HashMap, ops::Range, sync::Arc};
 
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use skald_cache::PAGE_KIND;
 use skald_logql::{MatchOp, Matcher, Reservation};
-use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, StreamRange, TimeRange, TimeSet};
-use skald_planner::{Action, Slice, StreamTable};
+use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, StreamRange, TimeRange, TimeSet, coverage::Mark};
+use skald_planner::{Action, DeleteMatches, Slice, StreamTable};
 use skald_segment::{Histogram, PartCache, SectionEntry, SectionIndex, Stream, StreamSet, Streams};
 use skald_server::TimeSlice;
 use skald_wire::pb;
@@ -36,7 +37,9 @@ pub(crate) struct Section {
     pub(crate) descriptions: Arc<dyn PartCache>,
     /// Whether its rows may have duplicates in other sections and in ingesters.
     pub(crate) unfolded: bool,
-    is_in_memory: bool,
+    pub(super) is_in_memory: bool,
+    /// The outcome of searches for the delete requests of the snapshot, if there were any.
+    pub(crate) delete_matches: Mutex<Option<Arc<DeleteMatches>>>,
     /// The memory of the parts that this task has decoded, and of its plans.
     reservation: Reservation,
     /// Lets other tasks find the parts of the index.
@@ -62,6 +65,11 @@ impl Section {
         if self.is_in_memory && path != RowPath::Counted {
             add(&cost.memory_section_rows, rows);
         }
+    }
+
+    /// Returns `slice` without the times before the section's first row and after its last.
+    pub(crate) fn clip(&self, slice: &Slice) -> Slice {
+        slice.at(slice.times.intersection(&self.entry.times().into()))
     }
 
     /// Returns the writer that flushed the section, or `None` if it is folded.
@@ -92,6 +100,14 @@ impl StreamTable for Section {
             );
             None
         })
+    }
+
+    fn maybe_deleted(&self, tested: &Slice) -> Vec<Slice> {
+        let Some(matches) = self.delete_matches.lock().clone() else { return vec![tested.clone()] };
+        let stored = self.clip(tested);
+        let doubtful = matches.doubtful(&stored);
+        Mark::DeleteSearch.hit_if(!stored.is_empty() && doubtful != [stored]);
+        doubtful
     }
 }
 
@@ -256,6 +272,7 @@ async fn load_one(
         descriptions,
         unfolded: reference.unfolded,
         is_in_memory,
+        delete_matches: Mutex::default(),
         reservation,
         _parts: held,
     })

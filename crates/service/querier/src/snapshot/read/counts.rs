@@ -22,6 +22,7 @@ use crate::{
         choose::prune,
         delivery::Delivery,
         open::{context::ReadContext, ingester_query::AllRows, section::SectionSlice},
+        read::delete_search::{self, Effort},
     },
 };
 use tables::Uncounted;
@@ -52,6 +53,8 @@ impl Snapshot<AllRows> {
         let mut delivery = Delivery::new(context, tally);
         let mut ingesters = 0;
         while let Some((plan, recent)) = self.plan_next(&mut unread).await? {
+            let narrowed = delete_search::replan(context, &plan, unread.planner.clone(), Effort::Bounded).await?;
+            let plan = narrowed.unwrap_or(plan);
             plan.record(&context.attempt.cost);
             ingesters += recent.len() as u64;
             let job = delivery.run(move |outlet| Ok((tables::count_in_indexes(&plan, outlet)?, plan)));

@@ -92,7 +92,7 @@ impl Snapshot<StreamList> {
             let sections = unloaded.split_off(unloaded.len().saturating_sub(length));
             let portion = Portion { times: TimeSet::from(self.context.scope.range), sections };
             let responses = take(&mut in_memory);
-            let job = self.load(portion, move |context, inventory, time_slice| {
+            let job = self.load_and_search(portion, move |context, inventory, time_slice| {
                 // A listing reads indexes, so each loaded one counts.
                 add(&context.attempt.cost.sections, inventory.loaded_count as u64);
                 let (mut sources, unread) = restored::plan(context, &inventory, &lister.found, time_slice)?;

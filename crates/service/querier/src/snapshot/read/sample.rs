@@ -170,7 +170,7 @@ fn choose_pages<S: Survey>(
     budget: u64,
     outlet: &mut Outlet<'_, Surveyed<S>>,
 ) -> Result<Vec<Page<f64>>, Failure> {
-    let Outlet { context, time_slice, consumer } = outlet;
+    let Outlet { context, time_slice, consumer, .. } = outlet;
     let mut pages: Vec<Page<f64>> = sections.into_iter().flat_map(|section| section.into_pages(|_| 0.0)).collect();
     let as_columns = |page: &Page<f64>| takes_all_rows(context, page.source.asks_rows) && page.plan().has_columns();
     let cost_min = PAGE_COST_MAX.min(budget / PAGES_MAX);

@@ -34,6 +34,7 @@ use crate::{
         delivery::{Consumer, Delivery, Outlet},
         fetch::Page,
         open::{context::ReadContext, ingester_query::AllRows, section::SectionSlice},
+        read::delete_search::{self, Effort},
     },
 };
 
@@ -73,11 +74,17 @@ impl Snapshot<AllRows> {
         }
 
         let context = &self.context.clone();
+        let reads_all = self.reads_all && context.scope.times.is_none() && !consumer.may_end_scan();
+        let effort = if reads_all { Effort::AllRows } else { Effort::Bounded };
         let mut delivery = Delivery::new(context, consumer);
         while let Some((plan, recent)) = self.plan_next(&mut unread).await? {
-            let plan = Arc::new(plan);
+            let mut plan = Arc::new(plan);
             if !is_divided {
                 shards::check_size(context, request, &plan).await?;
+            }
+            // After the check, so that the tasks of a large query share the search.
+            if let Some(narrowed) = delete_search::replan(context, &plan, unread.planner.clone(), effort).await? {
+                plan = Arc::new(narrowed);
             }
             plan.record(&context.attempt.cost);
             count_in_indexes(plan.clone(), &mut delivery).await?;

@@ -1,22 +1,24 @@
 //! The rows of one seed, over two windows.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use bytes::Bytes;
 use skald_bench_corpus::Random;
 use skald_logql_oracle::{
     generate::{self, Choices, Coverage, Queries, forms, numbers, programs, wide},
-    reference::Row,
+    reference::{self, LogRequest, Row},
     results,
 };
-use skald_model::{DETECTED_LEVEL, Timestamp};
+use skald_model::{DETECTED_LEVEL, Direction, Timestamp};
 use skald_segment::{Columns, Directory, DirectoryRead, PageRead, SectionIndex, plan_read};
 
 use crate::tests::fakes::{Packed, SECOND, WINDOW};
 
 /// The reference takes most of the time, in proportion to the bytes of lines.
 const LINE_BYTES_MAX: usize = 120_000;
-const DELETED_TEXT: &str = "3";
 
 /// A section for each of several programs, with a unit of one minute.
 const FORMAT_1: Bytes =
@@ -38,7 +40,7 @@ pub(super) struct Data {
 impl Data {
     pub(super) fn generate(seed: u64, random: &mut Random) -> Self {
         if seed % 4 == 3 {
-            return Self::of_format_1(seed as usize / 4, random);
+            return Self::of_format_1(seed, random);
         }
         // Whole minutes let indexes count, and the short spans put all rows into one section.
         let unit = *random.pick(&[240, 120, 60, 60, 77, 6]) * SECOND;
@@ -70,14 +72,14 @@ impl Data {
         // Equal lines of one stream and time are duplicates, which a query returns once.
         let mut seen = BTreeSet::new();
         stored.retain(|row| seen.insert((row.stream.clone(), row.time, row.line.clone())));
-        Self::new(stored, None, unit, random)
+        Self::new(stored, None, unit, seed, random)
     }
 
-    fn of_format_1(number: usize, random: &mut Random) -> Self {
+    fn of_format_1(seed: u64, random: &mut Random) -> Self {
         let Ok(DirectoryRead::Directory(directory)) = Directory::locate(&FORMAT_1, FORMAT_1.len() as u64) else {
             panic!()
         };
-        let entry = directory.sections[number % directory.sections.len()].clone();
+        let entry = directory.sections[seed as usize / 4 % directory.sections.len()].clone();
         let cut = |range: &Range<u64>| FORMAT_1.slice(range.start as usize..range.end as usize);
         let index = SectionIndex::decode(&entry, &cut(&entry.index)).unwrap();
         let pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;
@@ -86,25 +88,49 @@ impl Data {
         let mut stored = Vec::from_iter(pages.iter().flat_map(|page| results::rows(&decode(page))));
         stored.sort_by_key(|row| (row.time, row.arrival));
         let packed = Packed { key: "seg/0/format-1".into(), bytes: FORMAT_1, entries: vec![entry] };
-        Self::new(stored, Some(packed), 60 * SECOND, random)
+        Self::new(stored, Some(packed), 60 * SECOND, seed, random)
     }
 
-    fn new(stored: Vec<Row>, format_1: Option<Packed>, unit: i64, random: &mut Random) -> Self {
+    fn new(stored: Vec<Row>, format_1: Option<Packed>, unit: i64, seed: u64, random: &mut Random) -> Self {
         let place = |time: i64| WINDOW + time * (unit / SECOND);
-        let deletion = (random.below(6) == 0)
-            .then(|| (format!("{{app=~`.+`}} |= `{DELETED_TEXT}`"), place(20 * SECOND), place(35 * SECOND)));
-        let is_deleted = |row: &Row| {
-            deletion
-                .iter()
-                .any(|&(_, from, through)| (from..=through).contains(&row.time) && row.line.contains(DELETED_TEXT))
+        let common = ["|= `3`", "!= `3`"][seed as usize % 2];
+        let deletion = match random.below(6) {
+            0 => Some((format!("{{app=~`.+`}} {common}"), place(20 * SECOND), place(35 * SECOND))),
+            1 | 2 => rare_request(&stored, &mut Random::new(seed)).map(|query| (query, 0, i64::MAX - 1)),
+            _ => None,
         };
-        let visible = stored.iter().filter(|row| !is_deleted(row)).cloned().collect();
+        let mut visible = stored.clone();
+        if let Some((query, from, through)) = &deletion {
+            let log = skald_logql::parse_log_selector(query).unwrap();
+            let request =
+                LogRequest { start: *from, end: through + 1, direction: Direction::Forward, limit: 1, interval: 0 };
+            visible.retain(|row| reference::log(&log, &request, std::slice::from_ref(row)).is_empty());
+        }
         Self { stored, deletion, visible, format_1, unit }
     }
 
     pub(super) fn queries(&self) -> Queries<'_> {
         Queries { start: WINDOW, unit: self.unit, ..Queries::over(&self.visible) }
     }
+}
+
+/// Returns a request for the longest word of a row, or for the field or the metadata with its longest value.
+fn rare_request(rows: &[Row], random: &mut Random) -> Option<String> {
+    let row = rows.get(random.below(rows.len().max(1) as u64) as usize)?;
+    let word = row.line.split(|it: char| !it.is_ascii_alphanumeric()).max_by_key(|word| word.len())?;
+    let fields: BTreeMap<String, serde_json::Value> = serde_json::from_str(&row.line).unwrap_or_default();
+    let fields = fields.iter().filter_map(|(name, value)| Some(("| json", &**name, value.as_str()?)));
+    let pairs = fields.chain(row.metadata.iter().map(|(name, value)| ("", &**name, &**value)));
+    let plain = pairs.filter(|(_, _, value)| value.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'`'));
+    let stages = match (random.below(4), plain.max_by_key(|(_, _, value)| value.len())) {
+        (0 | 1, Some((parser, name, value))) => format!("{parser} | {name}=`{value}`"),
+        (2, _) => format!("|~ `(?i){word}\\b`"),
+        _ => format!("|= `{word}`"),
+    };
+    let query = format!("{{app=~`.+`}} {stages}");
+    // Some names are keywords, and malformed JSON leaves the matches open.
+    let log = skald_logql::parse_log_selector(&query).ok()?;
+    rows.iter().all(|row| reference::is_specified(&log, row)).then_some(query)
 }
 
 /// Returns the rows of each program in turn. In some seeds a few are irregular, and another program shares their pages.

@@ -43,6 +43,8 @@ pub(super) async fn of(data: &Data, random: &mut Random) -> Vec<(&'static str, W
     let mut large = world(&rows, true, 6 << 10, |at| vec![Run(0, quarter(at) as u8 / 2)]).await;
     if random.below(2) == 0 {
         large.fetcher_mut().thresholds.full_text_gain_min = 1;
+        // Searches for deleted rows then stop after each stream.
+        large.fetcher_mut().thresholds.delete_search_bytes = 1;
         large.write_window_filters(NO_RUN).await;
     }
     for (key, bytes) in large.summaries(NO_RUN, &TimeSet::new()).await {
