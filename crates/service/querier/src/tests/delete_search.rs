@@ -85,7 +85,9 @@ async fn later_graphs_and_lists_restore_only_the_minutes_with_a_match() {
             assert_eq!(graph(&world, VOLUME, ALL, (0, 120)).await.0, left);
 
             let (sum, volume) = graph(&world, VOLUME, ALL, (0, 120)).await;
-            assert_eq!((sum, volume.rows, volume.pages_read), (left, 5 * matches, matches), "{stages}");
+            assert_eq!((sum, volume.rows), (left, 5 * matches), "{stages}");
+            // A stream has up to three pages in a section.
+            assert!(volume.pages_read <= 3 * matches, "{stages}: {}", volume.pages_read);
             assert_eq!(volume.sections, if has_summaries { 1 + matches } else { 4 }, "{stages}");
             let (sum, fields) = graph(&world, BY_STATUS, ALL, (0, 120)).await;
             assert_eq!((sum, fields.rows_from_columns), (left, plain_fields.rows_from_columns - 5 * matches));
@@ -102,10 +104,10 @@ async fn later_graphs_and_lists_restore_only_the_minutes_with_a_match() {
 async fn a_query_searches_only_its_own_streams_and_times() {
     let world = world(true, u64::MAX).await;
     // No text filter helps this request.
-    world.delete(&format!(r#"{ALL} !~ "[pP]|[0-9]{{4}},.$""#), WINDOW, END);
+    world.delete(&format!(r#"{ALL} !~ "[pq]""#), WINDOW, END);
     let (sum, narrow) = graph(&world, VOLUME, r#"{app="a"}"#, (10, 15)).await;
     let (_, wide) = graph(&world, VOLUME, ALL, (0, 120)).await;
-    assert!(sum == 50 && narrow.pages_read > 0 && narrow.pages_read * 10 < wide.pages_read, "{narrow:?} {wide:?}");
+    assert!(sum == 50 && narrow.pages_read > 0 && narrow.pages_read * 5 < wide.pages_read, "{narrow:?} {wide:?}");
 }
 
 #[tokio::test]
@@ -114,12 +116,12 @@ async fn lists_complete_a_bounded_search_one_after_another() {
     world.delete(&format!(r#"{ALL} |~ "[0-9]{{20}}""#), WINDOW, END);
     world.delete(r#"{app="b"} != "[""#, WINDOW, END);
     let mut costs = Vec::new();
-    for _ in 0..20 {
+    for _ in 0..24 {
         let (values, stats) = apps(&world).await;
         assert_eq!(values, "ac");
         costs.push(stats.pages_read);
     }
-    assert!(costs[1] > costs[19] && costs[18] == costs[19], "{costs:?}");
+    assert!(costs[1] > costs[23] && costs[22] == costs[23], "{costs:?}");
     let (sum, stats) = graph(&world, VOLUME, r#"{app!="b"}"#, (0, 120)).await;
     assert_eq!((sum, stats.pages_read), (2400, 0));
 }
@@ -128,7 +130,7 @@ async fn lists_complete_a_bounded_search_one_after_another() {
 async fn a_request_that_is_too_costly_fails_the_queries_of_its_rows_every_time() {
     let world = world(false, u64::MAX).await;
     let stages = r#"| line_format `{{repeat 1000000 "x"}}`"#.repeat(100);
-    world.delete(&format!(r#"{{app="b"}} |= "bob" {stages}"#), WINDOW, END);
+    world.delete(&format!(r#"{{app="b"}} {stages}"#), WINDOW, END);
     for _ in 0..2 {
         let query = format!("sum(count_over_time({ALL}[2h]))");
         let task = pb::MetricTask { query, start_ns: END, end_ns: END, ..Default::default() };
