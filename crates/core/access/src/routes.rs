@@ -55,6 +55,7 @@ pub const ROUTES: &[(&str, Requirement)] = &[
     ("/loki/api/v1/export", QUERY),
     ("/loki/api/v1/search/query", QUERY),
     ("/loki/api/v1/search/reasons", QUERY),
+    ("/loki/api/v1/search/field", QUERY),
     ("/loki/api/v1/tail", QUERY),
     ("/loki/api/v1/labels", QUERY),
     ("/loki/api/v1/label", QUERY),

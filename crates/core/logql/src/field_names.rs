@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use crate::label_names::sanitize_with;
+use crate::label_names::{influences, sanitize_with};
 
 /// The kind of names under which the fields of lines are listed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,6 +42,12 @@ pub(crate) fn is_kept(character: char) -> bool {
         '\u{2060}'..='\u{206f}' | '\u{feff}' | char::REPLACEMENT_CHARACTER => false,
         _ => !character.is_whitespace() && !character.is_control(),
     }
+}
+
+/// Returns the field that a row shows as `name`. A label, metadata and a key in the line are one field, although the row
+/// shows the later ones under [longer names](crate::label_names::renamed).
+pub fn merged(name: &str) -> &str {
+    influences(name).last().filter(|name| !name.is_empty()).unwrap_or(name)
 }
 
 /// Returns the label that parsers make of the field `name`.

@@ -18,6 +18,7 @@
 //!    `metadata` turns matchers on structured metadata into filters.
 //! 6. `analysis`: facts about a query that storage can prune with, such as [`LineConditions`].
 //!    `upgrade`: the queries whose meaning has changed since the last release.
+//!    [`Resolver`]: the filter and the count for a label or field of a result.
 //! 7. [`Pipeline`]: runs the stages over a batch of rows.
 //!
 //! The crate `skald-logql-engine` evaluates whole queries. The modules that are hidden from this documentation are public
@@ -82,6 +83,7 @@ mod plain_texts;
 mod regex_size;
 #[doc(hidden)]
 pub mod required;
+mod resolve;
 #[doc(hidden)]
 pub mod row;
 #[doc(hidden)]
@@ -105,6 +107,7 @@ pub use parse::{
 };
 pub use pipeline::{Pipeline, Screen};
 pub use plain::PlainSearch;
+pub use resolve::{Resolved, Resolver};
 pub use stage::{
     Escapes, Field, FieldParser, PatternFilter, SearchCondition, SearchHits, Step, StepKind, TermLookup,
     decolorize::decolorized, line_fields,
@@ -117,4 +120,4 @@ pub use syntax::{
 pub use upgrade::CHANGED_QUERIES_VERSION;
 
 /// Version of the meaning of queries. Raise it when a query gets another result, so that no cache mixes the two.
-pub const SEMANTICS_VERSION: u32 = 13;
+pub const SEMANTICS_VERSION: u32 = 14;

@@ -11,8 +11,7 @@ use crate::{
 /// also returns the stage that sets it. A field in ASCII still needs its parser.
 pub fn nameable(name: &str) -> (String, Option<Stage>) {
     if !name.is_ascii() {
-        // The hash keeps it apart from the labels of the data, and from those of other fields.
-        let label = format!("field_{:08x}", xxh3_64(name.as_bytes()) as u32);
+        let label = label_for(name);
         return (label.clone(), Some(Stage::Fields(vec![Extraction { label, source: name.to_owned() }])));
     }
     let stages =
@@ -23,4 +22,9 @@ pub fn nameable(name: &str) -> (String, Option<Stage>) {
     let copy = format!("{name}_");
     let source = LabelFormatSource::Template(format!("{{{{.{name}}}}}"));
     (copy.clone(), Some(Stage::LabelFormat(vec![LabelFormat { label: copy, source }])))
+}
+
+/// Returns a label to bind to `source`. The hash keeps it apart from the labels of the data, and from those of other fields.
+pub(crate) fn label_for(source: &str) -> String {
+    format!("field_{:08x}", xxh3_64(source.as_bytes()) as u32)
 }

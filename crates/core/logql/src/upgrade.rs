@@ -8,18 +8,20 @@ use crate::{
 };
 
 /// The first [version](crate::SEMANTICS_VERSION) that gives these queries today's results.
-pub const CHANGED_QUERIES_VERSION: u32 = 13;
+pub const CHANGED_QUERIES_VERSION: u32 = 14;
 
 impl LogExpr {
     /// Returns whether 1.4.0 may select other lines, or give them other labels.
     pub fn has_changed_meaning(&self) -> bool {
-        let has_leading_text = |stage: &Stage| match stage {
+        let has_changed = |stage: &Stage| match stage {
             Stage::LineFilter(filter) if matches!(filter.op, LineFilterOp::Pattern | LineFilterOp::NotPattern) => {
                 patterns(filter).any(begins_with_text)
             }
+            Stage::Search(search) => search.term.has_strict_test(),
+            Stage::Fields(_) => stage.reads_arrays(),
             _ => false,
         };
-        self.stages.iter().any(has_leading_text)
+        self.stages.iter().any(has_changed)
             || self.parses_after_removal()
             || self.stages.iter().skip_while(|stage| !may_fail(stage)).any(tests_addresses)
     }
@@ -58,6 +60,9 @@ mod tests {
             ("$ |> `a<_>`", true),
             ("$ !> `<_>a` or `b`", true),
             ("$ |> `<_>a` |> `` |= `a<_>`", false),
+            (r#"$ | search `a -(b OR c:="d")`"#, true),
+            (r#"$ | search `a:=b c:"d"` | fields e="f""#, false),
+            ("$ | fields a=`b[*]`", true),
             ("$ | drop a | json", true),
             ("$ | keep a | pattern `<b>`", true),
             ("$ | label_format b=a | unpack", true),

@@ -23,7 +23,7 @@ use skald_model::{DETECTED_LEVEL, is_label_name};
 
 pub use causes::{Comparison, causes_first};
 pub use counter::ValueCounter;
-pub use counts::{ALL_ELEMENTS, ARRAY, BYTES_MAX, Count, FieldCounts, LONG_VALUE, ValueCounts};
+pub use counts::{ARRAY, BYTES_MAX, Count, FieldCounts, LONG_VALUE, ValueCounts};
 pub use derived::{Buckets, Derived, best_range};
 pub use rows::{LINE, rows, without_overlaps};
 

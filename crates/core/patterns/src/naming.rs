@@ -155,18 +155,15 @@ impl ShapeNames {
         [b"{\"", name.as_bytes(), b"\":", value, b"}"].concat()
     }
 
-    /// Calls `visit` with the names and values in such a `line`, the parsers that find them in the stored one, and
-    /// whether they are elements of an array.
+    /// Calls `visit` with the names and values in such a `line`, and the parsers that find them in the stored one.
     pub(crate) fn fields_in(
         &self,
         container: u32,
         line: &[u8],
-        mut visit: impl FnMut(&str, &[u8], Option<FieldParser>, bool),
+        mut visit: impl FnMut(&str, &[u8], Option<FieldParser>),
     ) {
         let (_, parser) = self.containers[(container - FIRST_CONTAINER) as usize];
-        line_fields(line, &mut |field| {
-            visit(&self.naming.of(field.name), field.value, parser.and(field.parser), field.is_element)
-        });
+        line_fields(line, &mut |field| visit(&self.naming.of(field.name), field.value, parser.and(field.parser)));
     }
 }
 

@@ -81,7 +81,11 @@ pub(super) fn bindings(choices: &mut Choices<'_>, example: &mut Example) -> Stag
         names.retain(|name| !name.is_ascii());
     }
     let others = ["n", "level", "app", "app_extracted", "o.n", "결과", "o.지역", "__", "gr__e", "made0", ""];
-    Stage::Fields(extractions(choices, example, &names, &others))
+    let mut bindings = extractions(choices, example, &names, &others);
+    for binding in &mut bindings {
+        binding.source.push_str(choices.pick(&["", "[*]"]));
+    }
+    Stage::Fields(bindings)
 }
 
 /// Picks sources, mostly from those `in_line`, and a distinct label for each.

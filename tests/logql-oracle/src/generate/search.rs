@@ -15,7 +15,7 @@ const TEXTS: &[&str] = &[
     "info", "ERROR", "a", "10", "0.5", "1kb", "É☃", "müller", "\"INFO\"", "\"x y\"", "a\"b", "i*o", "1*5", "*", "*.5*",
     "true",
 ];
-const COMPARISONS: &[&str] = &[">3", "<=0.5", ">=5ms", ">1KB", "=10", "=\"x y\"", "(info OR -10)"];
+const COMPARISONS: &[&str] = &[">3", "<=0.5", ">=5ms", ">1KB", "=10", "=\"\"", "=\"x y\"", "(info OR -10)"];
 const FIELDS: &[&str] = &[
     "n", "level", "size", "msg", "app", "o.n", "a.b", "_1st", "n_n", "status", "log", "none", "*", "결과", "o.지역",
     "gr__e", "__",
@@ -63,7 +63,8 @@ fn test(choices: &mut Choices<'_>, value: &str) -> String {
     let is_quantity = value.len() < 15 && quantity::number(value).or(quantity::duration(value)).is_some();
     match choices.below(6) {
         0..3 if is_quantity => format!("{}{value}", choices.pick(&[">=", "<=", "=", ">"])),
-        3 if value.len() < 200 => format!("={}", phrase(&as_read(value))),
+        _ if value.is_empty() => "=\"\"".to_owned(),
+        2 | 3 if value.len() < 200 => format!("={}", phrase(&as_read(value))),
         4 => format!("({} OR {})", text(choices, value), choices.pick(TEXTS)),
         _ => text(choices, value),
     }

@@ -121,7 +121,7 @@ impl Pipeline {
             Kind::Keep => keep(choices, example),
             Kind::Result => Stage::Result(match self.is_for_server && choices.once_in(3) {
                 true => ResultStage::Context { before: 1 + choices.below(2) as u32, after: choices.below(3) as u32 },
-                false => ResultStage::Ranked(ranking(choices, example)),
+                false => ResultStage::Ranked(ranking(choices, example, &self.log.array_labels())),
             }),
         }
     }
@@ -162,15 +162,17 @@ fn inner_query(choices: &mut Choices<'_>, example: &mut Example, outer: &LogExpr
     LabelFilter::In(Box::new(InnerQuery { name: example.name(choices), negative: choices.once_in(4), log }))
 }
 
-fn ranking(choices: &mut Choices<'_>, example: &mut Example) -> Ranking {
+/// Lines cannot be ranked or grouped by `arrays`.
+fn ranking(choices: &mut Choices<'_>, example: &mut Example, arrays: &[&str]) -> Ranking {
     let label = example.name_where(choices, |value| value.len() < 15 && quantity::number(value).is_some());
-    let order = match (label, choices.below(6)) {
+    let order = match (label.filter(|label| !arrays.contains(&&**label)), choices.below(6)) {
         (Some(label), 0 | 1) => RankOrder::Top(label),
         (Some(label), 2 | 3) => RankOrder::Bottom(label),
         (_, 0 | 2 | 4) => RankOrder::First,
         _ => RankOrder::Last,
     };
-    let per = if choices.once_in(2) { example.names(choices, 2) } else { Vec::new() };
+    let mut per = if choices.once_in(2) { example.names(choices, 2) } else { Vec::new() };
+    per.retain(|label| !arrays.contains(&&**label));
     Ranking { order, count: choices.pick(&[1, 3, 20]), per }
 }
 

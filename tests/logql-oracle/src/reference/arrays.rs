@@ -26,6 +26,20 @@ pub(super) fn extract(record: &mut Record, label: &str, path: &str) {
     record.arrays.insert(record.parser_name(label), Elements { paths, values: found.iter().map(Json::text).collect() });
 }
 
+/// Applies `fields label="field[*]"`, for a field with these `values`.
+pub(super) fn bind(record: &mut Record, label: &str, field: &str, values: Vec<String>) {
+    let values = Vec::from_iter(BTreeSet::from_iter(values));
+    let escaped = |c: char| match c {
+        '"' | '\\' => format!("\\{c}"),
+        _ if c < ' ' => format!("\\u{:04x}", u32::from(c)),
+        _ => c.to_string(),
+    };
+    let written = values.iter().map(|value| format!("\"{}\"", String::from_iter(value.chars().map(escaped))));
+    record.parse_overwriting(label, &format!("[{}]", Vec::from_iter(written).join(",")));
+    let paths = (0..values.len()).map(|index| format!("field {field}[#{index}]")).collect();
+    record.arrays.insert(record.parser_name(label), Elements { paths, values });
+}
+
 /// Sets a label to one element. The empty value is like an empty array.
 fn set_element(record: &mut Record, label: &str, value: &str) {
     record.set(label, value);

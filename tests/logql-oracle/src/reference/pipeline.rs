@@ -111,8 +111,13 @@ fn apply(stage: &Stage, record: &mut Record, lenient: bool) -> bool {
         }
         Stage::Fields(bindings) if !bindings.is_empty() => {
             let values: Vec<_> = bindings.iter().map(|binding| bound(record, &binding.source)).collect();
-            for (binding, value) in bindings.iter().zip(values) {
-                value.iter().for_each(|value| record.parse_overwriting(&binding.label, value));
+            for (binding, values) in bindings.iter().zip(values).filter(|(_, values)| !values.is_empty()) {
+                match binding.source.strip_suffix("[*]") {
+                    Some(field) => {
+                        arrays::bind(record, &binding.label, &without_suffix(&fields::name_of(field)), values)
+                    }
+                    None => record.parse_overwriting(&binding.label, &values[0]),
+                }
             }
         }
         Stage::Fields(_) => {
@@ -211,12 +216,22 @@ fn unpack(record: &mut Record, line: &str) {
 }
 
 /// Returns the value that `| fields label="source"` binds.
-fn bound(record: &Record, source: &str) -> Option<String> {
-    let name = fields::name_of(source);
-    let labels =
-        fields::label_names(&name).into_iter().filter(|label| !matches!(&**label, "__error__" | "__error_details__"));
-    let is_named = |key: &str| [key.to_owned(), format!("{key}_extracted")].contains(&name);
+fn bound(record: &Record, source: &str) -> Vec<String> {
+    let all = source.strip_suffix("[*]");
+    let name = all.map_or_else(|| fields::name_of(source), |field| without_suffix(&fields::name_of(field)));
+    let suffixes: &[&str] = if all.is_some() { &["", "_extracted", "_extracted_extracted"] } else { &[""] };
+    let labels = fields::label_names(&name);
+    let labels = labels.iter().flat_map(|label| suffixes.iter().map(move |suffix| format!("{label}{suffix}")));
+    let labels = labels.filter(|label| !matches!(&**label, "__error__" | "__error_details__"));
+    let is_named = |key: &str| match all {
+        Some(_) => without_suffix(key) == name,
+        None => [key.to_owned(), format!("{key}_extracted")].contains(&name),
+    };
     let in_line = fields::of_line(&record.line).into_iter().filter(|(key, _)| is_named(&fields::seen_by(&name, key)));
     let values = labels.filter_map(|label| record.get(&label));
-    values.chain(in_line.map(|(_, value)| as_parsed(&value))).find(|value| !value.is_empty())
+    values.chain(in_line.map(|(_, value)| as_parsed(&value))).filter(|value| !value.is_empty()).collect()
+}
+
+fn without_suffix(name: &str) -> String {
+    name.trim_end_matches("_extracted").to_owned()
 }

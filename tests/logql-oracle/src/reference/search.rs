@@ -11,14 +11,18 @@ pub(super) fn passes(term: &SearchTerm, row: &Row) -> bool {
         SearchTerm::Text(text) => has_text(text, row),
         SearchTerm::Field { name, test, written } => {
             let plain = |name: &str| name.trim_end_matches("_extracted").to_owned();
-            let is_named = |key: &str| plain(key) == plain(name) || (name == "level" && key == "detected_level");
+            let is_strict = matches!(test, FieldTest::Is(_));
+            let is_level = name == "level" && !is_strict;
+            let is_named = |key: &str| plain(key) == plain(name) || (is_level && key == "detected_level");
             let labels = fields::label_names(&plain(name));
             let pairs = row.stream.clone().into_iter().chain(row.metadata.clone());
             let pairs = pairs.filter(|(key, _)| is_named(key) || labels.contains(&plain(key)));
             let in_line =
                 fields::of_line(&row.line).into_iter().filter(|(key, _)| is_named(&fields::seen_by(name, key)));
-            let fields: Vec<_> = pairs.chain(in_line).filter(|(_, value)| !value.is_empty()).collect();
-            match fields.is_empty() {
+            let has_value = |(_, value): &(String, String)| !value.is_empty();
+            let fields: Vec<_> =
+                pairs.filter(has_value).chain(in_line.filter(|it| is_strict || has_value(it))).collect();
+            match fields.is_empty() && !is_strict {
                 true => has_text(&SearchText::Word(written.clone()), row),
                 false => fields.iter().any(|(_, value)| holds(test, value)),
             }
@@ -64,7 +68,7 @@ fn pattern(kind: &SearchText, text: &str, wildcard: &str) -> String {
 
 fn holds(test: &FieldTest, value: &str) -> bool {
     match test {
-        FieldTest::Equals(text) => value == text,
+        FieldTest::Equals(text) | FieldTest::Is(text) => value == text,
         FieldTest::Compare(op, unit, limit) => {
             let number = match unit {
                 Unit::Number => quantity::number(value),

@@ -414,6 +414,21 @@ paths:
       parameters: [{$ref: "#/components/parameters/query"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/noOptimizations"}]
       responses: {"200": {description: "`data` lists the reasons, each with a `message`, a `kind` (`no_lines`, `no_field`, `no_value`, `no_match`, `refused` or `expired`) and the `field`, if it is about one. `timestamp` is that of a line outside the range. If a similar query finds lines, `suggestion` has that `query`, and its plain `search` if it has no further stages.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"} | search "stauts:500"'}, status: 200}]
+  /loki/api/v1/search/field:
+    x-needs: query
+    get:
+      tags: [Queries]
+      summary: Get the filter for a value of a field, and the query that counts its values
+      description: 'It reads no lines. A stored field gets `field:="value"`, and a label that a stage creates gets a label filter.'
+      x-roles: [query-frontend]
+      x-form: true
+      parameters:
+        - {$ref: "#/components/parameters/query"}
+        - {name: field, in: query, required: true, schema: {type: string}, description: "The name of a label or field in the result of the query."}
+        - {name: value, in: query, schema: {type: string}, description: "The value to filter for. It may be empty."}
+        - {name: in_line, in: query, schema: {type: boolean}, description: "`true` means the field in the text of lines, even if a stage creates a label of that name."}
+      responses: {"200": {description: "`data.filter` has the stages that keep the lines with `value`. A count of `data.query` by `data.label` gives the lines of each such filter. `data.field` is the name of the field, without `_extracted` if it is stored.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      x-examples: [{params: {query: '{app="web"}', field: status, value: "500"}, status: 200}]
   /loki/api/v1/query:
     x-needs: query
     get:

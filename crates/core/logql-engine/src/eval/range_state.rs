@@ -58,8 +58,9 @@ enum Samples<'a> {
     Each,
     /// Each row adds the number of samples given here.
     Counted(&'a [RowCounts]),
-    /// The series and value of each row are written here instead of to the store.
-    Kept(&'a mut [Option<(u32, f64)>]),
+    /// The series and value of each row are written here instead of to the store. Those for the further elements of
+    /// its arrays go to the second list, each with its number among them and its row.
+    Kept(&'a mut [Option<(u32, f64)>], &'a mut Vec<(usize, usize, (u32, f64))>),
 }
 
 /// The state of one range aggregation.

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use skald_logql::stage::search::{Buffers, Term, Terms};
 use skald_model::{
-    FieldLocations, Findings, LineShape, PathUse, PathValue, SearchProfile, Searcher, ShapeUse, Shown, TermProfile,
-    escapes,
+    FieldLocations, Findings, Hidden, LineShape, PathUse, PathValue, SearchProfile, Searcher, ShapeUse, Shown,
+    TermProfile, escapes,
 };
 
 use super::{
@@ -55,12 +55,18 @@ impl Searcher for ColumnSearch {
         }
         match self.locators[term].1.locate_path(value) {
             PathField::Unwanted => PathUse::Ignored,
-            PathField::Named(_, true) if value.is_slot => PathUse::compared(value),
+            PathField::Named(_, true) if value.is_slot && !self.terms.list[term].takes_empty() => {
+                PathUse::compared(value)
+            }
             PathField::Named(..) | PathField::Wrapper => PathUse::Doubtful,
         }
     }
 
     fn locations(&mut self, term: usize, shape: Option<&dyn LineShape>) -> FieldLocations {
+        // An empty slot may also be a pair without a value, or an invalid escape. Only its line tells if it is a field.
+        if self.terms.list[term].takes_empty() {
+            return FieldLocations { shown: Shown::Nothing, is_in_every_line: false, hidden: Some(Hidden::Anywhere) };
+        }
         let (names, locator) = &mut self.locators[term];
         let LocatedFields { fields, hidden } = locator.locate(shape);
         let shown = match &fields[..] {

@@ -1,4 +1,5 @@
-//! Labels with the elements of a JSON array, from paths such as `tags[*]` and `items[*].sku`.
+//! Labels with the elements of a JSON array, from paths such as `tags[*]` and `items[*].sku`, or with all values of a
+//! field.
 //!
 //! The text of such a label is a JSON array of the elements, which is what results and templates show. The row marks the
 //! label, so that a filter tests each element, and a metric query [spreads](Spread) the row over them.
@@ -9,15 +10,25 @@ use rapidhash::v3::rapidhash_v3;
 
 pub use self::spread::{Spread, too_many_combinations};
 use super::{
+    fields::ALL_VALUES,
     json_text::{Scanner, unescape},
     path::{self, Step},
 };
-use crate::syntax::ast::{LabelFormatSource, LogExpr, Stage};
+use crate::syntax::ast::{Extraction, LabelFormatSource, LogExpr, Stage};
 
 impl Stage {
-    /// Returns whether the stage is `json` with a path that has `[*]`.
+    /// Returns whether the stage is `json` or `fields` with an argument that has `[*]`.
     pub fn reads_arrays(&self) -> bool {
-        matches!(self, Self::Json(extractions) if extractions.iter().any(|extraction| has_star(&extraction.source)))
+        !self.array_labels().is_empty()
+    }
+
+    fn array_labels(&self) -> Vec<&str> {
+        let arrays: Vec<&Extraction> = match self {
+            Self::Json(extractions) => extractions.iter().filter(|it| has_star(&it.source)).collect(),
+            Self::Fields(bindings) => bindings.iter().filter(|it| it.source.ends_with(ALL_VALUES)).collect(),
+            _ => Vec::new(),
+        };
+        arrays.into_iter().map(|extraction| extraction.label.as_str()).collect()
     }
 }
 
@@ -27,10 +38,6 @@ impl LogExpr {
         let mut labels: Vec<&str> = Vec::new();
         for stage in &self.stages {
             match stage {
-                Stage::Json(extractions) => {
-                    let arrays = extractions.iter().filter(|extraction| has_star(&extraction.source));
-                    labels.extend(arrays.map(|extraction| extraction.label.as_str()));
-                }
                 Stage::LabelFormat(formats) if !labels.is_empty() => {
                     for format in formats {
                         skald_job::spend(labels.len());
@@ -39,7 +46,7 @@ impl LogExpr {
                         }
                     }
                 }
-                _ => {}
+                stage => labels.extend(stage.array_labels()),
             }
         }
         labels
@@ -72,6 +79,23 @@ pub(super) fn write_value(value: &[u8], out: &mut Vec<u8>) {
         }
         raw => out.extend_from_slice(raw),
     }
+}
+
+/// Returns the text of a label with these `elements`.
+pub(super) fn of_texts(elements: &[String]) -> String {
+    let mut array = String::from("[");
+    for element in elements {
+        array.push_str(if array.len() > 1 { ",\"" } else { "\"" });
+        for character in element.chars() {
+            match character {
+                '"' | '\\' => array.extend(['\\', character]),
+                '\0'..' ' => array.push_str(&format!("\\u{:04x}", u32::from(character))),
+                _ => array.push(character),
+            }
+        }
+        array.push('"');
+    }
+    array + "]"
 }
 
 /// Returns the elements in the text of a marked label.

@@ -1,11 +1,17 @@
 //! `| fields`: makes labels of the fields that plain search finds. It never fails.
 
-use super::{Needed, RowContext, line_fields};
+use rapidhash::v3::rapidhash_v3;
+use skald_go_compat::text;
+
+use super::{Needed, RowContext, arrays, line_fields};
 use crate::{
     field_names, label_names,
-    row::{NameId, Names},
+    row::{NameId, Names, Nesting},
     syntax::ast::Extraction,
 };
+
+/// The suffix of an argument whose label gets all values of its field, as an [array](arrays).
+pub(crate) const ALL_VALUES: &str = "[*]";
 
 /// The stage without arguments, which takes all fields of the line.
 #[derive(Clone, Debug)]
@@ -50,20 +56,39 @@ struct Binding {
     label: NameId,
     from_labels: Vec<NameId>,
     from_line: Vec<String>,
-    /// The value in the current row, or nothing.
-    value: Vec<u8>,
+    /// The [id](Nesting::ids) of its array, if it takes all values.
+    array: Option<u64>,
+    /// The values in the current row.
+    values: Vec<String>,
+}
+
+impl Binding {
+    fn takes_more(&self) -> bool {
+        self.array.is_some() || self.values.is_empty()
+    }
 }
 
 impl Extraction {
+    /// Returns the field of this argument of `fields`, if it takes all values of that.
+    pub fn with_all_values(&self) -> Option<String> {
+        Some(field_names::merged(&field_names::of_key(self.source.strip_suffix(ALL_VALUES)?)).to_owned())
+    }
+
     /// Returns the labels from which this argument of `fields` takes its value, if a row has one of them.
     pub fn bound_labels(&self) -> Vec<String> {
-        let mut labels = field_names::as_labels(&field_names::of_key(&self.source));
+        let mut labels = match self.with_all_values() {
+            Some(name) => field_names::as_labels(&name).iter().flat_map(|it| label_names::renamings(it)).collect(),
+            None => field_names::as_labels(&field_names::of_key(&self.source)),
+        };
         labels.retain(|label| !label_names::is_reserved(label));
         labels
     }
 
-    /// Returns the names that otherwise [select](field_names::selects) its field in the line.
+    /// Returns the names that [select](field_names::selects) its field in the line.
     pub fn bound_fields(&self) -> Vec<String> {
+        if let Some(name) = self.with_all_values() {
+            return if name.is_empty() { Vec::new() } else { label_names::renamings(&name).collect() };
+        }
         let name = field_names::of_key(&self.source);
         label_names::origins(&name).filter(|name| !name.is_empty()).map(str::to_owned).collect()
     }
@@ -76,42 +101,61 @@ impl Bindings {
             label: names.id(&binding.label),
             from_labels: binding.bound_labels().iter().map(|label| names.id(label)).collect(),
             from_line: binding.bound_fields(),
-            value: Vec::new(),
+            array: binding.with_all_values().map(|name| rapidhash_v3(name.as_bytes())),
+            values: Vec::new(),
         };
         let bindings: Vec<_> = bindings.iter().map(compile).filter(|binding| !binding.from_line.is_empty()).collect();
         (!bindings.is_empty()).then_some(Self(bindings))
     }
 
-    /// Sets each label to the first value of its field that is not empty. Labels and metadata come before the line.
+    /// Sets each label to the first value of its field that is not empty, or to all distinct ones. Labels and metadata
+    /// come before the line.
     pub(super) fn run(&mut self, row: &mut RowContext<'_>) {
         let RowContext { labels, names, base, .. } = row;
         let mut reservation = skald_job::Reservation::default();
         let mut bytes = 0;
         let mut take = |binding: &mut Binding, value: &[u8]| {
+            if value.is_empty() || !binding.takes_more() {
+                return;
+            }
             skald_job::spend(value.len());
-            bytes += value.len();
+            bytes += size_of::<String>() + value.len();
             reservation.grow_to(bytes);
-            binding.value = value.to_vec();
+            let mut valid = String::with_capacity(value.len());
+            text::push(&mut valid, value, ' ');
+            binding.values.push(valid);
         };
         for binding in &mut self.0 {
-            let mut values = binding.from_labels.iter().filter_map(|&label| labels.get_text(base, label));
-            let value = values.find(|value| !value.is_empty());
-            take(binding, value.unwrap_or_default().as_bytes());
+            binding.values.clear();
+            for at in 0..binding.from_labels.len() {
+                let value = labels.get_text(base, binding.from_labels[at]);
+                take(binding, value.unwrap_or_default().as_bytes());
+            }
         }
-        if self.0.iter().any(|binding| binding.value.is_empty()) {
+        if self.0.iter().any(Binding::takes_more) {
             line_fields(row.line.get(row.original), &mut |field| {
                 skald_job::spend(self.0.len() * field.name.len());
-                for binding in self.0.iter_mut().filter(|binding| binding.value.is_empty()) {
+                for binding in self.0.iter_mut().filter(|binding| binding.takes_more()) {
                     if binding.from_line.iter().any(|wanted| field_names::selects(wanted, field.name)) {
                         take(binding, field.value);
                     }
                 }
             });
         }
-        for binding in self.0.iter_mut().filter(|binding| !binding.value.is_empty()) {
+        for binding in self.0.iter_mut().filter(|binding| !binding.values.is_empty()) {
             skald_job::spend(labels.parsed_len());
             let label = labels.parsed_name(base, names, binding.label);
-            labels.set_parsed(label, &std::mem::take(&mut binding.value));
+            let mut values = std::mem::take(&mut binding.values);
+            let Some(id) = binding.array else {
+                labels.set_parsed(label, values[0].as_bytes());
+                continue;
+            };
+            values.sort_unstable();
+            values.dedup();
+            labels.set_parsed(label, arrays::of_texts(&values).as_bytes());
+            let nesting =
+                Nesting { ids: [id].into_iter().collect(), lens: [values.len() as u32].into_iter().collect() };
+            labels.mark_array(label, nesting);
         }
     }
 }

@@ -192,10 +192,12 @@ fn pair_fields(line: &[u8], visit: &mut Visit<'_>) {
     let mut buffer = Vec::new();
     for (_, Member { key, value, .. }) in pairs(&plain) {
         let is_parsed = !is_uncolored || uncolored_keys.binary_search(&key).is_ok();
-        if let Some(name) = name_of_key(key) {
+        if let Some(name) = name_of_key(key)
+            && let value @ [_, ..] = value.resolved(&mut buffer)
+        {
             visit(Field {
                 name: &name,
-                value: value.resolved(&mut buffer),
+                value,
                 parser: is_parsed.then_some(FieldParser::Logfmt),
                 is_element: false,
                 is_uncolored,

@@ -312,7 +312,8 @@ fn phrase(text: &str) -> Option<(usize, String)> {
 
 fn field_test(text: SearchText, is_exact: bool) -> FieldTest {
     match text {
-        SearchText::Word(text) | SearchText::Phrase(text) if is_exact => FieldTest::Equals(text),
+        SearchText::Word(text) if is_exact => FieldTest::Equals(text),
+        SearchText::Phrase(text) if is_exact => FieldTest::Is(text),
         SearchText::Word(word) => comparison(&word).unwrap_or(FieldTest::Has(SearchText::Word(word))),
         phrase => FieldTest::Has(phrase),
     }
@@ -358,7 +359,9 @@ mod tests {
         match term {
             SearchTerm::Text(searched) => text(searched),
             SearchTerm::Field { name, test: FieldTest::Has(searched), .. } => format!("{name} has {}", text(searched)),
-            SearchTerm::Field { name, test: FieldTest::Equals(value), .. } => format!("{name} is {value}"),
+            SearchTerm::Field { name, test: FieldTest::Equals(value) | FieldTest::Is(value), .. } => {
+                format!("{name} is {value}")
+            }
             SearchTerm::Field { name, test: FieldTest::Compare(op, kind, limit), .. } => {
                 format!("{name} {} {} {kind:?}", op.symbol(), limit.rounded)
             }

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use skald_logql::{FieldParser, LogExpr, field_names::Naming, label_names::stem, line_fields};
+use skald_logql::{FieldParser, LogExpr, Resolver, field_names::Naming, label_names::stem, line_fields};
 use skald_logql_engine::LogEntries;
 use skald_model::{
     DEMOTED_VALUE, FIRST_CONTAINER, GroupedRows, Labels, LineShape, Rows, ShapeFields, StreamRun, ValueSink,
     is_label_name,
 };
 
-use super::{ALL_ELEMENTS, ValueCounts, counts::is_time};
+use super::{ValueCounts, counts::is_time};
 use crate::naming::{Numbered, Record, ShapeNames, add_to, labels_beyond_ascii, shown_metadata, text};
 
 /// A collector of [`ValueCounts`].
@@ -20,8 +20,8 @@ pub struct ValueCounter {
     pub counts: ValueCounts,
     /// The number of lines that each of the next ones stands for.
     pub weight: u64,
-    /// False if the stages of the query give no label that the reader of lines would not.
-    has_own_labels: bool,
+    /// A name is counted as its filter tests it: either as a label of the stages, or as a stored field.
+    resolver: Resolver,
     array_labels: Vec<String>,
     shapes: ShapeNames,
     /// The fields of the current page with their parsers. Shapes that share a column must agree in its number.
@@ -30,8 +30,6 @@ pub struct ValueCounter {
     line: u64,
     /// The only fields that are counted, if there are such.
     wanted: BTreeSet<String>,
-    /// Those of them whose arrays count with all elements. Groups would have only the first.
-    arrays: BTreeSet<String>,
     /// Those of them that were seen within an object that storage keeps whole.
     nested: BTreeSet<String>,
     /// Those that stored rows contribute to only through [`ValueCounter::add_groups`].
@@ -43,14 +41,16 @@ impl ValueCounter {
     pub fn new(log: &LogExpr, only: &[(String, String)]) -> Self {
         let pairs = only.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let names: BTreeSet<&str> = pairs.clone().map(|(name, _)| name).collect();
+        let resolver = Resolver::of(log);
+        let mut counts = if only.is_empty() { ValueCounts::default() } else { ValueCounts::only(pairs) };
+        counts.takes_first = resolver.changes_lines();
         Self {
-            counts: if only.is_empty() { ValueCounts::default() } else { ValueCounts::only(pairs) },
+            counts,
             weight: 1,
             wanted: names.iter().map(|&name| name.to_owned()).collect(),
-            arrays: only.iter().filter(|(_, value)| value == ALL_ELEMENTS).map(|(name, _)| name.clone()).collect(),
             nested: BTreeSet::new(),
             grouped: BTreeSet::new(),
-            has_own_labels: !log.only_selects(),
+            resolver,
             array_labels: log.array_labels().into_iter().map(str::to_owned).collect(),
             shapes: ShapeNames::new((!only.is_empty()).then(|| names.into_iter()), Naming::Own),
             numbered: Numbered::default(),
@@ -60,20 +60,17 @@ impl ValueCounter {
 
     /// Counts lines that have passed the stages of the query.
     pub fn add_entries(&mut self, entries: &LogEntries) {
-        let weight = self.weight;
+        let (weight, is_changed) = (self.weight, self.resolver.changes_lines());
         self.counts.lines += entries.len() as u64 * weight;
         for entry in entries.iter() {
             self.line += 1;
             // Those fields count under their own names. Only one side of a contrast may have the parser that labels them.
-            let repeated = if self.has_own_labels { labels_beyond_ascii(entry.line()) } else { BTreeSet::new() };
+            let repeated = if is_changed { labels_beyond_ascii(entry.line()) } else { BTreeSet::new() };
+            let is_counted = |name: &str| self.resolver.creates(name) || is_changed && !repeated.contains(stem(name));
             // A parsed label hides any other of its name.
-            for (name, value) in
-                entry.parsed().filter(|(name, _)| self.has_own_labels && !repeated.contains(stem(name)))
-            {
+            for (name, value) in entry.parsed().filter(|(name, _)| is_counted(name)) {
                 match self.array_labels.iter().any(|label| label == name).then(|| elements(value)).flatten() {
-                    Some(elements) => {
-                        elements.iter().for_each(|it| self.counts.add_field(name, it, weight, 0, (self.line, true)));
-                    }
+                    Some(all) => all.iter().for_each(|it| self.counts.add_element(name, it, weight, self.line)),
                     None => self.counts.add(name, value, weight, 0, self.line),
                 }
             }
@@ -109,11 +106,10 @@ impl ValueCounter {
         line_fields(record.line(), &mut |field| {
             let own = self.shapes.naming.of(field.name);
             let name = record.shown(&own);
-            // Only the first value of a name counts, and that of a label or of metadata is counted already.
-            let is_counted = name != own && record.is_taken(&name);
+            // A label or metadata with this name is counted already, perhaps for many lines at once.
+            let is_counted = name != own && record.is_taken(&name) || self.resolver.creates(&name);
             if !is_counted && !left_out.contains(&*name) {
-                let (parser, place) = (bit_of(field.exact_parser()), (self.line, field.is_element));
-                self.counts.add_field(&name, &text(field.value), self.weight, parser, place);
+                self.counts.add(&name, &text(field.value), self.weight, bit_of(field.exact_parser()), self.line);
             }
         });
     }
@@ -155,10 +151,10 @@ impl ValueSink for ValueCounter {
 
     /// Counts the fields whose value is the same in all rows. Returns no fields if it needs the lines.
     fn shape(&mut self, labels: &Labels, shape: &dyn LineShape, rows: u64) -> ShapeFields {
-        let Self { counts, shapes, numbered, wanted, arrays, nested, grouped, .. } = self;
+        let Self { counts, shapes, numbered, wanted, nested, grouped, .. } = self;
         let rows = rows * self.weight;
         shapes.with(labels, shape, |named| {
-            // Only a line tells which value of a repeated key is its first.
+            // Only a line tells whether the values of a repeated key differ.
             let mut names: Vec<&str> = named.fields.iter().map(|(name, _)| &**name).collect();
             names.sort_unstable();
             if named.is_partial || names.array_windows().any(|[a, b]| a == b) {
@@ -168,7 +164,7 @@ impl ValueSink for ValueCounter {
             fields.slots.extend(named.containers.iter().map(|(number, field)| (field.value.slots[0], *number)));
             for (_, container) in &named.containers {
                 let inner = wanted
-                    .difference(arrays)
+                    .iter()
                     .filter(|name| is_member(name, &Naming::Own.of(&container.name)) && !nested.contains(*name));
                 nested.extend(inner.cloned().collect::<Vec<_>>());
             }
@@ -198,9 +194,9 @@ impl ValueSink for ValueCounter {
         if field >= FIRST_CONTAINER {
             self.line += 1;
             let line = self.shapes.line_of(field, value);
-            return self.shapes.fields_in(field, &line, |name, value, parser, is_element| {
+            return self.shapes.fields_in(field, &line, |name, value, parser| {
                 if !self.grouped.contains(name) {
-                    self.counts.add_field(name, &text(value), rows, bit_of(parser), (self.line, is_element));
+                    self.counts.add(name, &text(value), rows, bit_of(parser), self.line);
                 }
             });
         }

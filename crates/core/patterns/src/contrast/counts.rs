@@ -27,10 +27,9 @@ const VALUE_BYTES_MAX: usize = 2048;
 /// Stands for the values that are too long to compare.
 pub const LONG_VALUE: &str = "\0long";
 
-/// The bit of [`FieldCounts::parsers`] for a field of which some line has several elements. No parser gives them all.
+/// The bit of [`FieldCounts::parsers`] for a field of which some line has several values, in an array or under a
+/// repeated key. No parser gives them all.
 pub const ARRAY: u32 = 1 << 3;
-/// Among the values that are [counted alone](ValueCounts::only), this asks for all elements of a field's arrays.
-pub const ALL_ELEMENTS: &str = "\0elements";
 
 /// A number of lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -71,8 +70,8 @@ pub struct FieldCounts {
     pub buckets: Buckets,
     /// The number of the last line that had it.
     last_line: u64,
-    /// The hash of its first value in that line, if that was an element of an array.
-    first_element: Option<u64>,
+    /// The hash of its first value in that line.
+    first_value: u64,
 }
 
 impl FieldCounts {
@@ -118,8 +117,10 @@ pub struct ValueCounts {
     pub seen_values: u64,
     /// Whether to count the [derived](Derived) values too.
     pub derives: bool,
+    /// True if only the first value of a field in the text of a line counts, since a label filter will test it.
+    pub(super) takes_first: bool,
     fields: HashMap<Box<str>, FieldCounts, RandomState>,
-    /// The line of the last further element of an array, and the hashes of its further elements with their names.
+    /// The last line with a further value of a field, and the hashes of its further values with their names.
     elements: (u64, HashSet<u64, RandomState>),
     /// The key of the last template.
     key: String,
@@ -163,24 +164,21 @@ impl ValueCounts {
     }
 
     /// Counts `lines` with a field's value, which `parsers` find. If they are one line with this `number`, which is not 0,
-    /// only its first value of the field counts.
+    /// each of its values counts once.
     pub(super) fn add(&mut self, name: &str, value: &str, lines: u64, parsers: u32, number: u64) {
-        self.add_field(name, value, lines, parsers, (number, false));
+        self.add_value(name, value, lines, parsers, (number, false));
     }
 
-    /// Like [`ValueCounts::add`]. If the first value of a line `is_element` of an array, each other element counts once too.
-    pub(super) fn add_field(
-        &mut self,
-        name: &str,
-        value: &str,
-        lines: u64,
-        parsers: u32,
-        (number, is_element): (u64, bool),
-    ) {
+    /// Like [`ValueCounts::add`], for an element of a label that has an array.
+    pub(super) fn add_element(&mut self, name: &str, value: &str, lines: u64, number: u64) {
+        self.add_value(name, value, lines, 0, (number, true));
+    }
+
+    fn add_value(&mut self, name: &str, value: &str, lines: u64, parsers: u32, (number, is_element): (u64, bool)) {
         if value.is_empty() || lines == 0 {
             return;
         }
-        let hash = is_element.then(|| rapidhash_v3(value.as_bytes()));
+        let hash = if number == 0 { 0 } else { rapidhash_v3(value.as_bytes()) };
         let field = match self.fields.get_mut(name) {
             Some(field) => field,
             None if self.is_closed => return,
@@ -189,20 +187,18 @@ impl ValueCounts {
                 self.fields.entry(name.into()).or_insert(FieldCounts::unlisted(self.unlisted_max))
             }
         };
-        if number == 0 || field.last_line != number {
+        let is_first = number == 0 || field.last_line != number;
+        if is_first {
             field.present.lines += lines;
             field.parsers |= parsers;
-            (field.last_line, field.first_element) = (number, hash);
+            (field.last_line, field.first_value) = (number, hash);
         } else {
-            let Some((hash, first)) = hash.zip(field.first_element) else { return };
             if self.elements.0 != number {
                 self.elements.0 = number;
                 self.elements.1.clear();
             }
-            // Labels of `json` with `[*]` have no parser, and their filters test every element.
-            let is_wanted = !self.is_closed || parsers == 0 || field.values.contains_key(ALL_ELEMENTS);
-            if !is_wanted
-                || hash == first
+            if self.takes_first && !is_element
+                || hash == field.first_value
                 || !self.elements.1.insert(hash ^ rapidhash_v3(name.as_bytes()).rotate_left(1))
             {
                 return;
@@ -222,8 +218,8 @@ impl ValueCounts {
         if !is_time(value) {
             count(field, if value.len() > VALUE_BYTES_MAX { LONG_VALUE } else { value });
         }
-        // The ranges and templates of several elements would count their line several times.
-        if self.derives && !(is_element && parsers == 0) {
+        // The ranges and templates of several elements would count their line several times. Only `ARRAY` tells of that.
+        if self.derives && (parsers != 0 || is_first && !is_element) {
             if derived::template(value, &mut self.key) {
                 count(field, &self.key);
             }

@@ -105,7 +105,7 @@ impl FieldDetector {
         }
         let line = self.shapes.line_of(container, value);
         let (outer, mut paths) = (&self.container_paths[&container], JsonPaths::of(&line));
-        self.shapes.fields_in(container, &line, |name, value, parser, _| {
+        self.shapes.fields_in(container, &line, |name, value, parser| {
             let path = || outer.iter().cloned().chain(paths.get(name).into_iter().skip(1)).collect();
             let field = self.fields.found(name, parser, path);
             self.fields.add(field, value);

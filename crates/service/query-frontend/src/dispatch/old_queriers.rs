@@ -24,6 +24,8 @@ pub(super) fn has_changed_meaning(mut task: impl TaskKind) -> bool {
         Task::Survey(SurveyTask { kind: SurveyKind::Counts { patterns, .. }, .. }) => {
             patterns.iter().any(|pattern| begins_with_text(pattern))
         }
+        // It counts only the first value of a repeated key.
+        Task::Survey(SurveyTask { kind: SurveyKind::Values { .. }, .. }) => true,
         _ => false,
     }
 }

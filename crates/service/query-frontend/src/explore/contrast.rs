@@ -3,10 +3,12 @@
 //! The first of two `passes` counts all values of both `sides` in bounded memory, in a sample if a side is large. The second
 //! counts the few that may be listed, if the first has only bounds or estimates for them, so that all counts of a response
 //! are exact. [`skald_patterns::contrast`] judges them. A deep contrast also compares the messages of plain `text`.
+//! A `recount` corrects the fields that a record may have in several places.
 
 mod complement;
 mod count;
 mod passes;
+mod recount;
 mod request;
 mod services;
 mod sides;
@@ -15,7 +17,7 @@ mod text;
 use std::collections::BTreeSet;
 
 use skald_logql::{
-    FieldParser, LogExpr, MatchOp, Matcher, field_names,
+    FieldParser, LogExpr, MatchOp, Matcher, Resolved, Resolver, field_names,
     label_names::ERROR_NAME,
     syntax::{
         ast::{Extraction, LabelFilter, SearchTerm, Stage},
@@ -23,7 +25,7 @@ use skald_logql::{
     },
 };
 use skald_model::{Direction, TimeRange};
-use skald_patterns::contrast::{ARRAY, Derived, LINE, Lines, ValueLines};
+use skald_patterns::contrast::{Derived, LINE, Lines, ValueLines};
 
 use count::LineSet;
 use passes::FirstPass;
@@ -122,6 +124,7 @@ pub(crate) async fn run_contrast(
     if !found.unsure.is_empty() {
         second_pass(&engine.dispatcher, request, &sets, &baseline, &mut found, None).await?;
     }
+    recount::stored_fields(engine, request, &query, &sets, &baseline, &mut found).await?;
     let mut text = TextValues::default();
     if has_text {
         text = text::add_values(engine, request, &sets, baseline.includes_selection(), &mut found).await?;
@@ -198,7 +201,8 @@ fn filtered(mut log: LogExpr, filters: Vec<Stage>) -> Result<LogExpr, QueryError
 /// Judges the exact counts.
 fn report(query: &LogExpr, found: Candidates, text: &TextValues, limit: usize) -> Contrast {
     let mut result = Contrast { totals: found.totals, fields: found.fields.len(), ..Contrast::default() };
-    let is_misread = misreads(query, &found);
+    let resolver = Resolver::of(query);
+    let is_misread = !resolver.changes_lines() && misreads(query, &found);
     let finding = |mut value: ValueLines| {
         if let Some(filter) = text.filters.get(&(value.field.clone(), value.value.clone())) {
             return Finding {
@@ -207,8 +211,11 @@ fn report(query: &LogExpr, found: Candidates, text: &TextValues, limit: usize) -
                 filter: filter.clone(),
             };
         }
-        let filter = filter_of(query, &value, found.parsers(&value.field), is_misread);
         let derived = Derived::of(&value.value);
+        let filter = match resolver.resolve(&value.field, None) {
+            stored @ Resolved::Stored(_) if derived.is_none() && !value.value.is_empty() => stored.filter(&value.value),
+            _ => label_filter_of(query, &value, found.parsers(&value.field), is_misread),
+        };
         let kind = match derived {
             Some(Derived::Template(_)) => "template",
             Some(Derived::Range(_)) => "range",
@@ -274,13 +281,9 @@ fn add_searched_fields(term: &SearchTerm, fields: &mut Vec<String>) {
     }
 }
 
-/// Returns the stages that select the lines of `query` with a value, whose field these `parsers` find in lines.
-fn filter_of(query: &LogExpr, found: &ValueLines, parsers: u32, is_misread: bool) -> String {
-    // A label has only the first element of an array.
-    if parsers & ARRAY != 0 && !found.value.is_empty() {
-        let value = found.value.replace('\\', r"\\").replace('"', "\\\"");
-        return format!("| search {}", quote(&format!("{}:=\"{value}\"", found.field)));
-    }
+/// Returns the stages that select the lines of `query` with a value that `search` cannot test: a template, a range, a
+/// missing field, or a label of the stages. These `parsers` find its field in lines.
+fn label_filter_of(query: &LogExpr, found: &ValueLines, parsers: u32, is_misread: bool) -> String {
     let derived = Derived::of(&found.value);
     let test = |label: &str| match &derived {
         // A line with an error passes every comparison, and the last stage would then remove it.
@@ -316,7 +319,6 @@ fn filter_of(query: &LogExpr, found: &ValueLines, parsers: u32, is_misread: bool
 /// in JSON may mention `code=7`, for example.
 fn misreads(query: &LogExpr, found: &Candidates) -> bool {
     let logfmt = 1 << FieldParser::stage_of(Some(FieldParser::Logfmt));
-    query.only_selects()
-        && query.stages.iter().any(|stage| matches!(stage, Stage::Logfmt { .. }))
+    query.stages.iter().any(|stage| matches!(stage, Stage::Logfmt { .. }))
         && found.fields.values().any(|parsers| parsers & !logfmt != 0)
 }

@@ -42,6 +42,7 @@ pub(crate) enum Endpoint {
     Contrast,
     SearchQuery,
     SearchReasons,
+    SearchField,
     /// Volume of the whole time range.
     Volume,
     VolumeRange,
@@ -122,6 +123,7 @@ pub(crate) async fn handle(engine: Arc<Engine>, endpoint: Endpoint, call: Call) 
         Endpoint::Contrast => contrast(&engine, &call).await,
         Endpoint::SearchQuery => search::query(&engine, &call).await,
         Endpoint::SearchReasons => search::reasons(&engine, &call).await,
+        Endpoint::SearchField => explore::field(&engine, &call).await,
         Endpoint::Refusals => usage::refusals(&engine, &call).await,
         Endpoint::Usage => usage::report(&engine, &call).await,
         Endpoint::UsagePatterns => usage::patterns(&engine, &call).await,

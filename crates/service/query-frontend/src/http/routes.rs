@@ -72,6 +72,7 @@ pub(crate) fn router(shared: Arc<RouteState>) -> Router {
         .route("/loki/api/v1/export", read(Endpoint::Export))
         .route("/loki/api/v1/search/query", read(Endpoint::SearchQuery))
         .route("/loki/api/v1/search/reasons", read(Endpoint::SearchReasons))
+        .route("/loki/api/v1/search/field", read(Endpoint::SearchField))
         .route("/loki/api/v1/labels", read(Endpoint::Labels))
         .route("/loki/api/v1/label", read(Endpoint::Labels))
         .route("/loki/api/v1/label/{name}/values", read_named(Endpoint::LabelValues))

@@ -68,7 +68,7 @@ impl RangeState {
     pub(in crate::eval) fn push_groups(&mut self, rows: &GroupedRows) -> Result<(), QueryError> {
         let examples = &rows.examples;
         let selection: Vec<u32> = (0..examples.len() as u32).collect();
-        let mut kept = vec![None; examples.len()];
+        let (mut kept, mut further) = (vec![None; examples.len()], Vec::new());
         let mut weights = vec![0; examples.len()];
         (0..).zip(&rows.sizes).for_each(|(group, size)| weights[rows.example_of(group)] += size);
         self.program.begin_examples(&weights, &selection);
@@ -77,25 +77,39 @@ impl RangeState {
             if self.orders_samples {
                 run.selected.iter().for_each(|&example| streams[example as usize] = run.labels.hash64());
             }
-            self.push_rows(examples, &run, Samples::Kept(&mut kept))?;
+            self.push_rows(examples, &run, Samples::Kept(&mut kept, &mut further))?;
         }
         self.program.end_examples();
         self.end_batch();
+        self.program.check_spread()?;
         if kept.iter().all(Option::is_none) {
             return Ok(());
         }
         if self.orders_samples {
             streams = (0..rows.sizes.len() as u32).map(|group| streams[rows.example_of(group)]).collect();
         }
+        self.add_kept(rows, kept, &streams)?;
+        further.sort_unstable_by_key(|(element, ..)| *element);
+        for round in further.chunk_by(|a, b| a.0 == b.0) {
+            skald_job::spend(rows.timestamps.len());
+            let mut kept = vec![None; examples.len()];
+            round.iter().for_each(|&(_, example, sample)| kept[example] = Some(sample));
+            self.add_kept(rows, kept, &streams)?;
+        }
+        Ok(())
+    }
+
+    /// Adds one sample for each row whose example has a series and a value in `kept`.
+    fn add_kept(&mut self, rows: &GroupedRows, mut kept: Kept<u32>, streams: &[u64]) -> Result<(), QueryError> {
         if !rows.digests.is_empty() || rows.keyed.is_some() && matches!(self.series, SeriesTable::Hashed(_)) {
-            return self.add_by_digest(rows, &kept, &streams);
+            return self.add_by_digest(rows, &kept, streams);
         }
         if let Some(keyed) = &rows.keyed {
             kept = self.series_of_groups(keyed, &kept)?;
         }
         let grown = match self.kind {
             SampleKind::Line => self.store.count_groups(rows, &kept),
-            SampleKind::LineBytes | SampleKind::Unwrapped(_) => self.store.add_groups(rows, &kept, &streams),
+            SampleKind::LineBytes | SampleKind::Unwrapped(_) => self.store.add_groups(rows, &kept, streams),
         };
         self.account.add(grown)
     }

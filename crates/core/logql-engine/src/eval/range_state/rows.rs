@@ -97,8 +97,13 @@ impl RangeState {
             let timestamp = rows.timestamps[row];
             let mut add = |series: u32| match &mut samples {
                 Samples::Each => store.add(series, Position { timestamp, stream }, value),
-                Samples::Kept(kept) => {
-                    kept[row] = Some((series, value));
+                Samples::Kept(kept, further) => {
+                    if kept[row].is_none() {
+                        kept[row] = Some((series, value));
+                    } else {
+                        let element = further.last().filter(|last| last.1 == row).map_or(0, |last| last.0 + 1);
+                        further.push((element, row, (series, value)));
+                    }
                     0
                 }
                 Samples::Counted(counts) => {

@@ -72,7 +72,10 @@ impl Pass {
 
     /// Goes back through the stages of `log`. Returns `None` if they need whole lines.
     pub(super) fn run(mut self, log: &LogExpr) -> Option<FieldPlan> {
-        if log.stages.len() > STAGES_MAX || log.stages.iter().any(Stage::reads_arrays) {
+        // The values of a field are alike in a group, but `unwrap` would take them out of the order of their rows.
+        let unwraps = matches!(self.plan.sample, Sample::Value(_));
+        let needs_lines = |stage: &Stage| stage.reads_arrays() && (unwraps || !matches!(stage, Stage::Fields(_)));
+        if log.stages.len() > STAGES_MAX || log.stages.iter().any(needs_lines) {
             return None;
         }
         let mut stages = with_filters_first(log).stages;

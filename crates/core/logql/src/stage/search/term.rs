@@ -39,7 +39,7 @@ pub struct Buffers {
 #[derive(Clone, Debug)]
 pub struct Term {
     pub(super) text: Arc<str>,
-    /// The words, or the tests of a field as they were typed.
+    /// The words, or the tests of a field as they were typed. Strict tests have none.
     texts: List,
     /// The bytes that follow the backslash in the escapes that can hide a part of `texts`.
     escapes: ByteSet,
@@ -56,16 +56,19 @@ struct Field {
     /// The texts to find in a value, each with whether it must be all of the value.
     values: List,
     is_exact: Vec<bool>,
+    /// True if the empty value passes. For all other tests it is no value.
+    takes_empty: bool,
     comparisons: Vec<(CompareOp, Conversion, Number)>,
 }
 
 impl Term {
-    /// Compiles `alternatives`, which are all words, or all tests of `field`.
+    /// Compiles `alternatives`, which are all words, or all tests of `field`. All of those are [strict](FieldTest::Is), or none.
     pub(super) fn new(field: Option<&str>, alternatives: &[&SearchTerm]) -> Self {
         let (mut texts, mut tests) = (Vec::new(), Vec::new());
         for alternative in alternatives {
             match alternative {
                 SearchTerm::Text(text) => texts.push(Needle::new(text)),
+                SearchTerm::Field { test: test @ FieldTest::Is(_), .. } => tests.push(test),
                 SearchTerm::Field { test, written, .. } => {
                     texts.push(Needle::new(&SearchText::Word(written.clone())));
                     tests.push(test);
@@ -91,6 +94,11 @@ impl Term {
         self.field.is_some()
     }
 
+    /// Returns whether the empty value of its field passes.
+    pub fn takes_empty(&self) -> bool {
+        self.field.as_ref().is_some_and(|field| field.takes_empty)
+    }
+
     /// Returns whether it tests the label or metadata with this `name`.
     pub(super) fn is_named(&self, name: &str) -> bool {
         self.field.as_ref().is_some_and(|field| field.is_named(name))
@@ -98,12 +106,13 @@ impl Term {
 
     /// Returns whether the values of the label or metadata `name` matter.
     pub fn reads(&self, name: &str) -> bool {
-        has_own_words(name) || self.is_named(name)
+        !self.texts.needles().is_empty() && has_own_words(name) || self.is_named(name)
     }
 
     /// Looks at a label or a value of metadata.
     pub fn in_pair(&self, name: &str, value: &[u8], buffers: &mut Buffers) -> Findings {
-        let found = if self.is_named(name) { self.in_value(value, buffers) } else { Findings::NONE };
+        let is_field = self.is_named(name) && !value.is_empty();
+        let found = if is_field { self.in_value(value, buffers) } else { Findings::NONE };
         // Nobody wrote this placeholder, so a search for "unknown" must not find it.
         let is_searched = has_own_words(name) && value != UNKNOWN_SERVICE.as_bytes();
         // Storage notes only for lines whether their escapes hide plain characters.
@@ -114,7 +123,9 @@ impl Term {
     /// Looks at a value of its field.
     pub fn in_value(&self, value: &[u8], buffers: &mut Buffers) -> Findings {
         match &self.field {
-            Some(field) if !value.is_empty() => findings_of(field.passes(value, &mut buffers.folded)),
+            Some(field) if !value.is_empty() || field.takes_empty => {
+                findings_of(field.passes(value, &mut buffers.folded))
+            }
             _ => Findings::NONE,
         }
     }
@@ -222,20 +233,24 @@ impl Term {
 
 impl Field {
     fn new(typed: &str, tests: &[&FieldTest]) -> Self {
-        let name = influences(typed).last().filter(|name| !name.is_empty()).unwrap_or(typed);
+        let name = field_names::merged(typed);
         let (mut values, mut is_exact, mut comparisons) = (Vec::new(), Vec::new(), Vec::new());
         for test in tests {
             match test {
                 FieldTest::Has(text) => values.push(Needle::new(text)),
-                FieldTest::Equals(text) => values.push(Needle::new(&SearchText::Phrase(text.clone()))),
+                FieldTest::Equals(text) | FieldTest::Is(text) => {
+                    values.push(Needle::new(&SearchText::Phrase(text.clone())))
+                }
                 FieldTest::Compare(op, unit, limit) => comparisons.push((*op, conversion_to(*unit), *limit)),
             }
-            is_exact.resize(values.len(), matches!(test, FieldTest::Equals(_)));
+            is_exact.resize(values.len(), matches!(test, FieldTest::Equals(_) | FieldTest::Is(_)));
         }
         let key = Needle::new(&SearchText::Word(name.replace('_', "*")));
         let mut labels = field_names::as_labels(name);
-        labels.extend((name == "level").then(|| DETECTED_LEVEL.to_owned()));
-        Self { name: name.to_owned(), labels, key, values: List::new(values), is_exact, comparisons }
+        let is_strict = tests.iter().any(|test| matches!(test, FieldTest::Is(_)));
+        labels.extend((name == "level" && !is_strict).then(|| DETECTED_LEVEL.to_owned()));
+        let takes_empty = tests.iter().any(|test| matches!(test, FieldTest::Is(text) if text.is_empty()));
+        Self { name: name.to_owned(), labels, key, values: List::new(values), is_exact, takes_empty, comparisons }
     }
 
     /// A row may show a field under a longer name, because a label or metadata has taken its own.
@@ -252,7 +267,10 @@ impl Field {
     }
 
     fn names(&self) -> Vec<String> {
-        let own = [Some(self.name.as_str()), (self.name == "level").then_some(DETECTED_LEVEL)];
+        let own = [
+            Some(self.name.as_str()),
+            (self.name == "level" && self.is_named(DETECTED_LEVEL)).then_some(DETECTED_LEVEL),
+        ];
         own.into_iter().flatten().flat_map(renamings).collect()
     }
 

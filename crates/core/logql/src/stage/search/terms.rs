@@ -46,7 +46,7 @@ fn all(parts: Vec<&SearchTerm>, list: &mut Vec<Term>) -> SearchTree {
 
 fn any(parts: Vec<&SearchTerm>, list: &mut Vec<Term>) -> SearchTree {
     let mut trees = Vec::new();
-    // The words, and the tests of each field.
+    // The words, and the tests of each field. Its strict tests look at other parts of a record, and so stay apart.
     let mut lists: Vec<(Option<&str>, Vec<&SearchTerm>)> = Vec::new();
     for part in parts {
         let field = match part {
@@ -57,7 +57,8 @@ fn any(parts: Vec<&SearchTerm>, list: &mut Vec<Term>) -> SearchTree {
                 continue;
             }
         };
-        match lists.iter_mut().find(|(other, _)| *other == field) {
+        let is_strict = part.has_strict_test();
+        match lists.iter_mut().find(|(other, terms)| *other == field && terms[0].has_strict_test() == is_strict) {
             Some((_, alternatives)) => alternatives.push(part),
             None => lists.push((field, vec![part])),
         }

@@ -107,6 +107,41 @@ fn fields_have_their_own_names_in_any_script() {
 }
 
 #[test]
+fn a_quoted_value_tests_only_its_field_wherever_that_is_stored() {
+    let lines: [(&str, &[(&str, &str)]); 7] = [
+        ("tag=a tag=b", &[]),
+        (r#"{"tag":["c","b"],"d":"","level":"error"}"#, &[]),
+        (r#"app=b d="" tag=B"#, &[("tag", "b")]),
+        (r#"{"msg":"set tag:=b and tag:=\"b\"","d":"x"}"#, &[("detected_level", "error")]),
+        ("tag=bb", &[("app", "b")]),
+        (r#"d="\q" {"d":null}"#, &[]),
+        (r#"{"d":["x",""]}"#, &[]),
+    ];
+    let mut rows = RowsBuilder::new();
+    for (line, metadata) in lines {
+        let metadata = metadata.iter().map(|(name, value)| (*name, value.as_bytes()));
+        rows.push(&Labels::from_pairs([("app", "a")]), Timestamp(1), 0, line.as_bytes(), metadata);
+    }
+    let rows = rows.finish();
+    let cases: &[(&str, &[u32])] = &[
+        (r#"tag:="b""#, &[0, 1, 2]),
+        (r#"-tag:="b""#, &[3, 4, 5, 6]),
+        (r#"app:="a" app:="b""#, &[2, 4]),
+        (r#"d:="""#, &[1, 6]),
+        (r#"level:="error""#, &[1]),
+        (r#"tag:="b" OR tag:=bb"#, &[0, 1, 2, 4]),
+        // Without quotes, the term may be pasted text.
+        ("tag:=b", &[0, 1, 2, 3]),
+        ("level:=error", &[1, 3]),
+    ];
+    for (text, expect) in cases {
+        let mut passed = Vec::new();
+        Pipeline::compile(&query("", text), Timestamp(0)).unwrap().select(&rows, &mut passed).unwrap();
+        assert_eq!(passed, *expect, "{text}");
+    }
+}
+
+#[test]
 fn a_word_in_labels_or_metadata_is_not_required_of_lines() {
     let condition = SearchCondition::of(&query("", "mail timeout charge -x")).unwrap();
     let mut hits = condition.no_hits();

@@ -149,7 +149,7 @@ impl Stage {
     }
 
     /// Returns whether the stage may remove a label, other than those of errors.
-    fn removes_labels(&self) -> bool {
+    pub fn removes_labels(&self) -> bool {
         match self {
             Self::Drop(items) => items.iter().any(|item| !is_reserved(item.name())),
             Self::Keep(_) => true,

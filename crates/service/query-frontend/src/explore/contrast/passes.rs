@@ -3,12 +3,10 @@
 //! The first counts all values. Of a side with too many lines it reads a sample, and its counts then only choose the
 //! candidates. The second counts some values exactly, in all lines.
 
-use std::collections::BTreeSet;
-
 use futures::future::{try_join, try_join_all};
 use skald_logql::{Expr, LogExpr};
 use skald_model::SERVICE_NAME_LABEL;
-use skald_patterns::contrast::{ALL_ELEMENTS, Count, FieldCounts, Lines, ValueCounts, ValueLines};
+use skald_patterns::contrast::{Count, FieldCounts, Lines, ValueCounts, ValueLines};
 use skald_wire::task::SampleRatio;
 
 use super::{
@@ -92,9 +90,7 @@ pub(super) async fn second_pass(
     known: Option<ValueCounts>,
 ) -> Result<Lines, QueryError> {
     let unsure = std::mem::take(&mut found.unsure);
-    let arrays: BTreeSet<&String> = unsure.iter().map(|(field, _)| field).filter(|it| found.is_array(it)).collect();
     let mut only = unsure.clone();
-    only.extend(arrays.into_iter().map(|field| (field.clone(), ALL_ELEMENTS.to_owned())));
     // An empty list would ask for all values.
     only.extend(unsure.is_empty().then(|| (SERVICE_NAME_LABEL.to_owned(), String::new())));
     let only = &only;

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use skald_logql::{Expr, LogExpr};
+use serde_json::json;
+use skald_logql::{Expr, LogExpr, Resolved, Resolver, field_names};
 use skald_model::is_label_name;
 use skald_wire::task::requested_range;
 
@@ -41,6 +42,29 @@ pub(super) async fn fields(
     let mut found = detect_fields(engine, &call.request, parameters, &expr, name).await?;
     found.warnings.extend(call.request.omissions.warnings());
     encode(engine, move || Ok(body(&found))).await
+}
+
+/// Serves the query that counts the values of a label or field, and the filter for one value. It reads no lines.
+pub(super) async fn field(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
+    let log = lines_query(engine, call, &mut call.params.get("query").to_owned()).await?;
+    let params = call.params.clone();
+    let resolving = move || {
+        let (name, value) = (field_names::of_key(params.get("field")), params.all("value").next());
+        if name.is_empty() {
+            return Err(QueryError::bad_request("the parameter field is missing: name a label or field"));
+        }
+        let resolver = Resolver::of(&log);
+        let is_in_line = params.get("in_line") == "true";
+        let resolved = if is_in_line { resolver.resolve_in_line(&name) } else { resolver.resolve(&name, value) };
+        let (counted, label) = resolved.counted(&log);
+        let field = if let Resolved::Stored(field) = &resolved { field } else { &name };
+        let mut data = json!({"field": field, "query": counted.to_string(), "label": label});
+        if let Some(value) = value {
+            data["filter"] = json!(resolved.filter(value));
+        }
+        Ok(json!({"status": "success", "data": data}).to_string().into_bytes())
+    };
+    encode(engine, resolving).await
 }
 
 pub(super) async fn patterns(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {

@@ -23,7 +23,7 @@ pub enum SearchTerm {
         name: String,
         /// The test of its values.
         test: FieldTest,
-        /// The term as it was typed. In a record without the field, it is a word.
+        /// The term as it was typed. In a record without the field, it is a word, unless its test is [`FieldTest::Is`].
         written: String,
     },
     /// `-term`
@@ -50,6 +50,9 @@ pub enum FieldTest {
     Has(SearchText),
     /// `name:=text`: the value is exactly this.
     Equals(String),
+    /// `name:="text"`: likewise, but nothing else passes, neither the term as a word nor the detected level. The text may
+    /// be empty.
+    Is(String),
     /// `name:>500`: the value converts to a number that compares so with the limit.
     Compare(CompareOp, Unit, Number),
 }
@@ -63,6 +66,18 @@ pub enum Unit {
     Duration,
     /// `10KB`, in bytes.
     Bytes,
+}
+
+impl SearchTerm {
+    /// Returns whether it has a [`FieldTest::Is`].
+    pub(crate) fn has_strict_test(&self) -> bool {
+        match self {
+            Self::Text(_) => false,
+            Self::Field { test, .. } => matches!(test, FieldTest::Is(_)),
+            Self::Not(term) => term.has_strict_test(),
+            Self::All(terms) | Self::Any(terms) => terms.iter().any(Self::has_strict_test),
+        }
+    }
 }
 
 impl Search {
