@@ -2,21 +2,25 @@
 
 use anyhow::{Context, Result, ensure};
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use skald_page_tests::{Browser, Skald};
 
 /// 2025-03-05 00:00 UTC.
 const START_MS: i64 = 1_741_132_800_000;
 const END_MS: i64 = START_MS + 3_600_000;
 
-/// Few enough for the first page, and for numbers that are not shortened.
-const LINES: usize = 480;
+/// More than the page loads, and few enough for numbers that are not shortened.
+const LINES: usize = 990;
 const CLICKS: usize = 7;
 
 const AWKWARD: [&str; 6] = ["a\"b", r"c\d", "$__range", "x OR y", "#1", "서울"];
 
-/// The fields that are clicked: keywords of LogQL, a name beyond ASCII, one that a label takes, labels, metadata, an array.
-const NAMES: [&str; 10] = ["offset", "By", "지역", "user_id", "app_extracted", "level", "app", "on", "pod", "tags"];
+/// The fields that are clicked: keywords of LogQL, a name beyond ASCII, labels, metadata, and one that has moved from the
+/// text to the metadata. Of the [`SEVERAL`], a line may have more than one value.
+const NAMES: [&str; 12] =
+    ["offset", "By", "지역", "user_id", "level", "on", "pod", "tid", "app", "zone", "tags", "hop"];
+/// A label that is also in the text, a name that is label, metadata and field, an array, and a repeated key.
+const SEVERAL: [&str; 4] = ["app", "zone", "tags", "hop"];
 
 /// Each typed text, and the text that its lines have.
 const SEARCHES: [(&str, &str); 5] = [
@@ -30,13 +34,16 @@ const SEARCHES: [(&str, &str); 5] = [
 struct Line {
     ms: i64,
     text: String,
-    /// Its labels, metadata and fields. An array has several values.
+    labels: Map<String, Value>,
+    metadata: Map<String, Value>,
+    /// Each value of its labels, metadata and fields.
     values: Vec<(&'static str, String)>,
 }
 
 impl Line {
     /// The empty value stands for the lines without the field.
     fn has(&self, name: &str, value: &str) -> bool {
+        let name = name.trim_end_matches("_extracted");
         let mut own = self.values.iter().filter(|(other, _)| *other == name);
         if value.is_empty() { own.next().is_none() } else { own.any(|(_, other)| other == value) }
     }
@@ -51,34 +58,42 @@ fn generate(rng: &mut StdRng, number: usize) -> Line {
     let level = if has_failed { pick(&["error", "error", "warn"]) } else { pick(&["info", "info", "error"]) };
     let (offset, by) = (if has_failed { pick(&["7", "7", "8"]) } else { pick(&["8", "9"]) }, pick(&AWKWARD));
     let app = pick(&["shop", "mail"]);
-    let mut values = vec![("service_name", app.clone()), ("app", app), ("on", pick(&["a", "b"]))];
-    values.extend([("pod", pick(&AWKWARD[..3])), ("detected_level", level.clone())]);
-    let own = [("level", level.clone()), ("msg", message.clone()), ("offset", offset.clone()), ("By", by.clone())];
+    let mut labels = vec![("app", app.clone()), ("on", pick(&["a", "b"]))];
+    let mut metadata = vec![("pod", pick(&AWKWARD[..3]))];
+    let mut own = vec![("level", level.clone()), ("msg", message.clone()), ("offset", offset), ("By", by)];
+    own.extend([("hop", pick(&["h1", "h2"])), ("hop", pick(&["h1", "h2", "h3"]))]);
+    // The oldest lines are never among those that the page loads first.
+    if ms < START_MS + 900_000 { &mut own } else { &mut metadata }.push(("tid", pick(&["t1", "t2"])));
+    for place in [&mut labels, &mut metadata, &mut own] {
+        let zone = pick(if has_failed { &["", "z1", "z1", "z2"] } else { &["", "", "z2", "z3"] });
+        place.extend((!zone.is_empty()).then_some(("zone", zone)));
+    }
+    let mut values = vec![("service_name", app), ("detected_level", level.clone())];
     let text = match &*pick(&["json", "json", "logfmt", "text"]) {
         "json" => {
-            let (region, user, app) = (pick(&AWKWARD[3..]), pick(&["ann", "bob"]), pick(&["shop", "cart"]));
-            let tags = [pick(&["eu", "us"]), pick(&["vip", "new"])];
-            let line = json!({"level": level, "msg": message, "offset": offset, "By": by, "지역": region,
-                "user": {"id": user}, "app": app, "tags": tags, "n": number});
-            values.extend(own.into_iter().chain(tags.map(|tag| ("tags", tag))));
-            values.extend([("지역", region), ("user_id", user), ("app_extracted", app)]);
-            line.to_string()
+            own.extend([("지역", pick(&AWKWARD[3..])), ("app", pick(&["shop", "cart"]))]);
+            let (user, tags) = (pick(&["ann", "bob"]), [pick(&["eu", "us"]), pick(&["vip", "new"])]);
+            let members: String =
+                own.iter().map(|(name, value)| format!("{}:{},", json!(name), json!(value))).collect();
+            let line = format!(r#"{{{members}"user":{{"id":"{user}"}},"tags":{},"n":{number}}}"#, json!(tags));
+            values.extend(own.into_iter().chain(tags.map(|tag| ("tags", tag))).chain([("user_id", user)]));
+            line
         }
         "logfmt" => {
+            let pairs: String = own.iter().map(|(name, value)| format!("{name}={} ", json!(value))).collect();
             values.extend(own);
-            format!("level={level} msg={} offset={offset} By={} n={number}", json!(message), json!(by))
+            format!("{pairs}n={number}")
         }
         _ => format!("{} {message} as number {number}", level.to_uppercase()),
     };
-    Line { ms, text, values }
+    values.extend(labels.iter().chain(&metadata).cloned());
+    let [labels, metadata] =
+        [labels, metadata].map(|pairs| pairs.into_iter().map(|(name, value)| (name.into(), value.into())).collect());
+    Line { ms, text, labels, metadata, values }
 }
 
 async fn push(server: &Skald, lines: &[Line]) -> Result<()> {
-    let stream = |line: &Line| {
-        let value = |name| line.values.iter().find(|(other, _)| *other == name).map(|(_, value)| value);
-        let entry = json!([(line.ms * 1_000_000).to_string(), line.text, {"pod": value("pod")}]);
-        json!({"stream": {"app": value("app"), "on": value("on")}, "values": [entry]})
-    };
+    let stream = |Line { ms, text, labels, metadata, .. }: &Line| json!({"stream": labels, "values": [[(ms * 1_000_000).to_string(), text, metadata]]});
     server.push_streams(&lines.iter().map(stream).collect::<Vec<_>>()).await
 }
 
@@ -96,8 +111,10 @@ const HELPERS: &str = r"
 
 /// The number of lines, once all parts of the result are there.
 const FOUND: &str = r"((text) => text.startsWith('No lines ·') ? 0 : document.querySelector('#fields h2') &&
-    document.querySelector('#levels button') && /^\d+ line/.test(text) ? parseInt(text) : null)
+    document.querySelector('#levels button') && /(^|of )\d+ line/.test(text) ? Number(/(\d+) line/.exec(text)[1]) : null)
     (document.getElementById('summary').textContent)";
+
+const CHIPS: &str = "document.querySelectorAll('.chip.added').length";
 
 struct Walk<'a> {
     browser: &'a Browser,
@@ -126,14 +143,25 @@ impl Walk<'_> {
         let [name, value] = ["name", "value"].map(|key| offer[key].as_str().unwrap_or_default());
         let (number, is_out) = (offer["lines"].as_u64().context("a number")?, offer["isOut"] == true);
         let expect = if is_out { self.lines.len() as u64 - number } else { number };
+        let chips = self.browser.value(CHIPS).await?;
         let found = self.found_after(&format!("offered[{at}].button.click()")).await?;
         ensure!(found == expect, "{found} lines after {:#?}", self.path);
         // The test has no count of its own for a template, a range or a pattern.
         if value.contains("<_>") || value.contains("under ") || value.ends_with(" or more") {
             return self.check_after("history.back()").await;
         }
+        let before = self.lines.len() as u64;
         self.lines.retain(|line| line.has(name, value) != is_out);
-        self.check(found)
+        self.check(found)?;
+        if self.browser.value(CHIPS).await? == chips || self.rng.random_bool(0.6) {
+            return Ok(());
+        }
+        for (control, expect) in [("Apply", before), ("Negate", before - found), ("Negate", found)] {
+            let click = format!("[...document.querySelectorAll('.chip [aria-label^={control}]')].at(-1).click()");
+            let found = self.found_after(&click).await?;
+            ensure!(found == expect, "{found} lines, not {expect}, after {control} of the last of {:#?}", self.path);
+        }
+        Ok(())
     }
 
     fn check(&self, found: u64) -> Result<()> {
@@ -152,6 +180,10 @@ impl Walk<'_> {
     }
 
     async fn in_sidebar(&mut self) -> Result<()> {
+        let script = "[...document.querySelectorAll('#fields summary')].map(({ title }) => title)\
+                      .filter((name, at, all) => name.endsWith('_extracted') || all.indexOf(name) < at)";
+        let twice = self.browser.value(script).await?;
+        ensure!(twice == json!([]), "{twice} are listed twice after {:#?}", self.path);
         let name = self.name(&NAMES)?;
         self.browser.value(&format!("(entry('{name}').open = true, entry('{name}').id = 'chosen')")).await?;
         self.browser.until("document.querySelector('#chosen .top')").await?;
@@ -174,14 +206,19 @@ impl Walk<'_> {
     }
 
     async fn in_legend(&mut self) -> Result<()> {
-        // Bars count a line under the first element of an array only.
-        let name = self.name(&NAMES[..NAMES.len() - 1])?;
+        let name = self.name(&NAMES)?;
         self.browser
             .value(&format!("void (window.countBy = entry('{name}').querySelectorAll('.do button')[1])"))
             .await?;
         self.check_after("countBy.click()").await?;
         let read = format!("{{ name: '{name}', value: b.title, lines: number(b.textContent) }}");
-        self.click_one("#levels button:enabled", &read).await
+        self.click_one("#levels button:enabled", &read).await?;
+        if !SEVERAL.contains(&name) {
+            return Ok(());
+        }
+        // The parts of a bar would add up to more than its lines.
+        let unsplit = "location.search.replace(/&split=[^&]*/, '')";
+        self.check_after(&format!("history.pushState(null, '', {unsplit}), dispatchEvent(new Event('popstate'))")).await
     }
 
     async fn in_levels(&mut self) -> Result<()> {
@@ -211,7 +248,9 @@ impl Walk<'_> {
         let read = "{ name: b.closest('tr').cells[0].textContent, value: b.closest('tr').cells[1].textContent }";
         let offers =
             self.browser.value(&format!("offers(`.details [aria-label^='Filter for']`, (b) => ({read}))")).await?;
-        let is_known = |(_, offer): &(usize, &Value)| NAMES.iter().any(|name| offer["name"] == *name);
+        let is_known = |(_, offer): &(usize, &Value)| {
+            offer["name"].as_str().is_some_and(|name| NAMES.contains(&name.trim_end_matches("_extracted")))
+        };
         let known: Vec<_> = offers.as_array().context("a list")?.iter().enumerate().filter(is_known).collect();
         let (at, offer) = *known.choose(&mut self.rng).context("a field")?;
         self.path.push(format!("details: {offer}"));

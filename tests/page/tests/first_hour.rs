@@ -42,7 +42,7 @@ async fn from_a_folder_to_a_delivered_alert() -> Result<()> {
     browser.click("#home", "").await?;
     browser.shows("#saved", "300").await?;
     browser.click("#saved button", NAME).await?;
-    browser.has_query(r#"{service_name=~".+"} | search "payment failed" | fields | version="2.4.1""#).await?;
+    browser.has_query(r#"{service_name=~".+"} | search "payment failed" | search `version:="2.4.1"`"#).await?;
 
     browser.click("#alert", "").await?;
     browser.shows("#preview", "would have fired 1 time").await?;

@@ -7,6 +7,7 @@ mod context;
 mod counting;
 mod exploring;
 mod files;
+mod filters;
 mod finding;
 mod first_hour;
 mod following;

@@ -56,7 +56,7 @@ async fn words_and_fields_search_whole_records_and_stay_in_the_editor() -> Resul
     browser.shows("#summary", "2 lines").await?;
     browser.has_query("failed OR paid").await?;
     browser.click("#became button", "Edit as LogQL").await?;
-    browser.has_query(r#"{service_name=~".+"} | search "failed OR paid" | fields | status!="200""#).await?;
+    browser.has_query(r#"{service_name=~".+"} | search "failed OR paid" | search `-status:="200"`"#).await?;
     browser.has_no_problems().await
 }
 
@@ -107,9 +107,9 @@ async fn access_logs_and_coloured_lines_have_fields() -> Result<()> {
         browser.click(&format!(".details button[aria-label='Filter for {name} {value}']"), "Filter for").await?;
         browser.shows("#summary", "1 line ").await?;
         browser.shows("#lines .text", line).await?;
+        browser.click(".chip.added button", "×").await?;
+        browser.shows("#summary", "2 lines").await?;
     }
-    browser.click(".chip.added button", "×").await?;
-    browser.shows("#summary", "2 lines").await?;
     browser.click("#views button", "Patterns").await?;
     browser.shows("#patterns td", "worker").await?;
     browser.shows("#patterns code", " sent ").await?;

@@ -115,6 +115,8 @@ async fn fields_keep_their_names_in_any_script() -> Result<()> {
     browser.click("#levels button", "부산 (10)").await?;
     browser.shows("#summary", "10 lines").await?;
 
+    browser.click(".chip.added button", "×").await?;
+
     // Only the new lines have this value, so the click waits for them.
     browser.search("결과:성공").await?;
     browser.shows("#became", "결과:성공").await?;

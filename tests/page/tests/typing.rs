@@ -43,6 +43,7 @@ async fn typed_text_is_never_lost() -> Result<()> {
     browser.search("status:502 app:shop").await?;
     browser.shows("#became", r#"app:shop" | detected_level="error""#).await?;
 
+    browser.click(".chip.added button", "×").await?;
     browser.type_query("paid").await?;
     browser.click("#range", "").await?;
     browser.click(".quick button", "Last 3 hours").await?;

@@ -148,7 +148,7 @@ async fn a_filter_selects_the_lines_of_its_row_if_its_field_is_also_a_label() ->
     for (stages, field, value, lines) in [
         ("| logfmt", "code", "7", 200),
         ("| json | logfmt", "code", "7", 200),
-        ("| json | keep msg", "code", "7", 100),
+        ("| json | keep msg", "code", "7", 200),
         ("| json | keep msg", "app", "inner", 50),
         ("| drop app", "app", "inner", 50),
     ] {

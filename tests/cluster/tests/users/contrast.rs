@@ -89,7 +89,7 @@ async fn a_planted_cause_comes_first_and_chance_is_not_reported() -> Result<()> 
         }
         let failed = contrast(&ann, &[("where", "status>=500")]).await?;
         check(&failed, ("f23", "v1"), |_, record| Some(record["status"] == 502))?;
-        ensure!(failed["values"][0]["filter"] == r#"| fields | f23="v1""# && !failed.to_string().contains("leak"));
+        ensure!(failed["values"][0]["filter"] == r#"| search `f23:="v1"`"# && !failed.to_string().contains("leak"));
         // The baseline of a service stays within the user's selector, and has no row for the values that fail less.
         let query = ("query", "{app=`shop`} | search `status:>=500`");
         let causes = contrast(&ann, &[query, ("against", "services"), ("order", "causes")]).await?;

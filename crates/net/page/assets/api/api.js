@@ -217,3 +217,14 @@ export async function detectedFields(query, span, signal) {
   const { fields, warnings } = await ask('loki/api/v1/detected_fields', parameters, signal);
   return { fields: fields ?? [], isSample: warnings?.length > 0 };
 }
+
+/**
+ * Returns a query for the lines of `query` with a `label` by which to count a field, the name of that `field`, and the
+ * `filter` that finds the lines of `value`.
+ *
+ * @param {string} query @param {{ name: string, isInLine?: boolean }} field @param {string} [value] @param {AbortSignal} [signal]
+ * @returns {Promise<{ field: string, query: string, label: string, filter: string }>}
+ */
+export async function resolveField(query, { name, isInLine }, value, signal) {
+  return (await ask('loki/api/v1/search/field', { query, field: name, value, in_line: isInLine }, signal)).data;
+}

@@ -203,37 +203,34 @@ export async function countLevels(query, scope, drawPart) {
 
 /**
  * Splits the bars of `all` by the most frequent values of a field. Only those are counted over time, so the number of
- * values does not matter.
+ * values does not matter. A line with several values counts for each.
  *
  * @param {string} query @param {{ name: string, label: string }} field with its label in the query
  * @param {string[]} seen the values in the loaded lines, most frequent first
  * @param {Counts} all @param {Scope} scope @returns {Promise<Counts>}
  */
 export async function countValues(query, { name, label }, seen, all, scope) {
-  const top = await countLines(
-    withStage(query, `| ${label}!=""`),
-    scope.span,
-    scope.progress.signal,
-    label,
-    SPLIT_MAX,
-  ).then(
-    (groups) => groups.map(({ value }) => value),
-    (error) => {
-      if (hasTooManyValues(error)) return seen.slice(0, SPLIT_MAX);
-      throw error;
-    },
-  );
-  const kept = withStage(query, `| ${top.map((value) => `${label}=${quote(value)}`).join(' or ')}`);
+  const having = withStage(query, `| ${label}!=""`);
+  const found = await countLines(having, scope.span, scope.progress.signal, label, SPLIT_MAX).catch((error) => {
+    if (!hasTooManyValues(error)) throw error;
+  });
+  const top = found?.map(({ value }) => value) ?? seen.slice(0, SPLIT_MAX);
+  // If these are all values, the lines without one are counted too. Otherwise the rest is what the values leave.
+  const isAll = Boolean(found) && top.length < SPLIT_MAX;
+  const tests = [...top, ...(isAll ? [''] : [])].map((value) => `${label}=${quote(value)}`);
+  const kept = withStage(query, `| ${tests.join(' or ')}`);
   const grid = emptyBars(scope.span, roomOf(scope), all.offset);
-  if (top.length) await countBars(grid, { query: kept, by: label, keyOf: (labels) => labels[label] }, scope);
+  if (top.length) await countBars(grid, { query: kept, by: label, keyOf: (labels) => labels[label] ?? '' }, scope);
   const counted = grid.bars;
   const bars = all.bars.map(({ from, to, total }, at) => {
-    const rest = Math.max(0, total - (counted[at]?.total ?? 0));
-    return { from, to, total: rest + (counted[at]?.total ?? 0), parts: new Map(counted[at]?.parts).set('', rest) };
+    const parts = new Map([...(counted[at]?.parts ?? [])].filter(([value]) => top.includes(value)));
+    const listed = [...parts.values()].reduce((sum, lines) => sum + lines, 0);
+    const rest = isAll && top.length ? (counted[at]?.parts.get('') ?? 0) : Math.max(0, total - listed);
+    return { from, to, total: rest + listed, parts: parts.set('', rest) };
   });
   const colours = coloursOf(name, top);
   const parts = top.map((value, at) => ({ key: value, name: value, colour: colours[at], values: [value] }));
-  const rest = top.length < SPLIT_MAX ? `no ${name}` : 'other';
+  const rest = isAll ? `no ${name}` : 'other';
   return addUp({ ...all, bars }, [...parts, { key: '', name: rest, colour: 'unknown', values: [] }]);
 }
 

@@ -9,6 +9,9 @@ import { columnOf } from './table.js';
 /** @typedef {import('../api/lines.js').Line} Line */
 /** @typedef {import('../query/refine.js').Actions} Actions */
 
+/** A search takes 8 KiB, with the name of the field. */
+const FILTERED_BYTES_MAX = 8000;
+
 const GROUPS = { line: 'Parsed fields', metadata: 'Structured metadata', stream: 'Indexed labels' };
 
 /** @param {Line} line @param {Actions} actions @param {() => string} link returns the link to this line */
@@ -16,7 +19,7 @@ export function details(line, actions, link) {
   const bodies = Object.entries(GROUPS).map(([origin, title]) => {
     const fields = fieldsOf(line).filter((field) => field.origin === origin);
     const head = el('tr', null, el('th', { colspan: 3, scope: 'rowgroup' }, title));
-    return fields.length > 0 && el('tbody', null, head, ...fields.map((field) => row(field, actions)));
+    return fields.length > 0 && el('tbody', null, head, ...fields.flatMap((field) => rows(field, actions)));
   });
   /** @param {string} title @param {() => string} text */
   const copier = (title, text) => {
@@ -46,26 +49,33 @@ export function asObject(line) {
   return { timestamp, line: line.text, labels: line.stream, metadata };
 }
 
-/** @param {import('../query/fields.js').Field} field @param {Actions} actions */
-function row(field, actions) {
-  const { name, value, canFilter } = field;
+/** Returns a row for each value of a field. @param {import('../query/fields.js').Field} field @param {Actions} actions */
+function rows(field, actions) {
+  const { name, values } = field;
+  const isOwn = name.startsWith('__');
   /** @param {string} title @param {string} about @param {() => void} onclick */
   const button = (title, about, onclick) => el('button', { onclick, 'aria-label': `${title} ${about}` }, title);
-  return el(
-    'tr',
-    null,
-    el('th', { scope: 'row' }, name),
-    el('td', null, value || el('i', null, 'empty')),
-    el(
-      'td',
-      { class: 'do' },
-      canFilter && button('Filter for', `${name} ${value}`, () => actions.filter(field, value, true)),
-      canFilter && button('Filter out', `${name} ${value}`, () => actions.filter(field, value, false)),
-      canFilter && button('Top values', `of ${name}`, () => actions.top(field)),
-      canFilter && button('Count by', name, () => actions.split(name)),
-      button(actions.columns().includes(columnOf(name)) ? 'Remove column' : 'Add column', name, () =>
-        actions.toggleColumn(columnOf(name)),
-      ),
+  const ofField = [
+    !isOwn && button('Top values', `of ${name}`, () => actions.top(field)),
+    !isOwn && button('Count by', name, () => actions.split(name)),
+    button(actions.columns().includes(columnOf(name)) ? 'Remove column' : 'Add column', name, () =>
+      actions.toggleColumn(columnOf(name)),
     ),
-  );
+  ];
+  return [...new Set(values)].map((value, at) => {
+    const canFilter = !isOwn && new TextEncoder().encode(JSON.stringify(value)).length <= FILTERED_BYTES_MAX;
+    return el(
+      'tr',
+      null,
+      el('th', { scope: 'row' }, name),
+      el('td', null, value || el('i', null, 'empty')),
+      el(
+        'td',
+        { class: 'do' },
+        canFilter && button('Filter for', `${name} ${value}`, () => actions.filter(field, value, true)),
+        canFilter && button('Filter out', `${name} ${value}`, () => actions.filter(field, value, false)),
+        ...(at === 0 ? ofField : []),
+      ),
+    );
+  });
 }

@@ -7,7 +7,7 @@ import { el, show } from '../base/dom.js';
 import { isKeyword, quote } from '../base/logql.js';
 import { modal } from '../base/popup.js';
 import { fieldValue } from '../query/fields.js';
-import { selectable, valueFilter, withFilters } from '../query/refine.js';
+import { labelFilter, withFilters } from '../query/refine.js';
 import { now } from '../time/now.js';
 import { clock, writeTime } from '../time/time.js';
 import { painted } from './paint.js';
@@ -92,7 +92,7 @@ function selectorFor(labels, line) {
 /** @param {Labels} labels @param {Labels} metadata @param {Line} [line] */
 function queryOf(labels, metadata, line) {
   const tested = [...Object.entries(labels).filter(([name]) => isKeyword(name)), ...Object.entries(metadata)];
-  const filters = tested.map(([name, value]) => valueFilter(selectable({ name, origin: 'metadata' }, []), value, true));
+  const filters = tested.map(([name, value]) => labelFilter(name, value));
   return withFilters(selectorFor(labels, line), filters.join('\n'));
 }
 

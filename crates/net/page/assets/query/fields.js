@@ -6,10 +6,10 @@ import { isKeyword } from '../base/logql.js';
 /**
  * @typedef {object} Field
  * @property {string} name
- * @property {string} value
+ * @property {string} value all of `values`, with commas between them
+ * @property {string[]} values several for an array or a repeated key
  * @property {'stream' | 'metadata' | 'line'} origin
- * @property {boolean} isLabel false if it takes a further parser to test it
- * @property {boolean} canFilter
+ * @property {boolean} [isInLine] whether the text has it, and no stage has made a label of it
  */
 
 /** The labels to which the page and the server bind the fields that a query cannot name. */
@@ -60,39 +60,17 @@ export function mostFrequent(texts) {
   return [...counts].sort((a, b) => b[1] - a[1]).map(([text]) => text);
 }
 
-/** Returns the elements of a field's arrays in some lines, the most frequent first. @param {Line[]} lines @param {string} name */
-export function elementsIn(lines, name) {
-  const elements = lines.flatMap((line) => {
-    const own = line.fields.filter(([other]) => other === name);
-    // The parser `json` does not enter arrays, nor the line that Docker wraps, and it loses names beyond ASCII.
-    const isInArray = own[0]?.[2] === 'fields' && !isBeyondAscii(name) && /^\{(?!"log":)/.test(line.text);
-    return own.length > 1 || isInArray ? own.map(([, value]) => value) : [];
-  });
-  return mostFrequent(elements).filter(Boolean);
-}
-
 /** @param {import('../api/lines.js').Labels} labels @param {Field['origin']} origin @returns {Field[]} */
 function given(labels, origin) {
-  return Object.entries(labels).map(([name, value]) => ({
-    name,
-    value,
-    origin,
-    isLabel: true,
-    canFilter: !name.startsWith('__'),
-  }));
+  return Object.entries(labels).map(([name, value]) => ({ name, value, values: [value], origin }));
 }
 
 /** @param {Line} line @returns {Field[]} */
 function inText(line) {
-  /** @type {Map<string, Field>} */
-  const fields = new Map();
-  for (const [name, value] of line.fields) {
-    const earlier = fields.get(name);
-    // A label has only the first element of an array.
-    const merged = earlier && { ...earlier, value: `${earlier.value}, ${value}`, canFilter: false };
-    fields.set(name, merged ?? { name, value, origin: 'line', isLabel: false, canFilter: true });
-  }
-  return [...fields.values()];
+  return [...Map.groupBy(line.fields, ([name]) => name)].map(([name, found]) => {
+    const values = found.map(([, value]) => value);
+    return { name, value: values.join(', '), values, origin: 'line', isInLine: true };
+  });
 }
 
 /** Converts a key to the name of its field. @param {string} key */

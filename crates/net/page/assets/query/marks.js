@@ -29,7 +29,9 @@ function filtered(query) {
 function searchedWords(query) {
   const texts = tokens(query).filter((token, at, all) => token.kind === 'string' && all[at - 1]?.text === 'search');
   const terms = texts.flatMap(({ text }) => [...unquote(text).matchAll(TERM)]);
-  return terms.flatMap(([, not, phrase, word]) => {
+  // The whole value of a field is no text to look for: `code:="1"` would mark every 1.
+  const words = terms.filter(([term]) => !/^[^"]*:="/.test(term));
+  return words.flatMap(([, not, phrase, word]) => {
     if (not || /^(AND$|OR$|[<>])/.test(word ?? '')) return [];
     if (word === undefined) return phrase ? [escaped(phrase.replace(/\\(["\\])/g, '$1'))] : [];
     return word.split('*').filter(Boolean).map(anyCase);

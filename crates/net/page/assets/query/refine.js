@@ -1,23 +1,12 @@
 // The filters that clicks add to a search. Each is one line of LogQL: stages, or a matcher in braces. They are applied to
-// the LogQL of the typed text, so none can change how that text is read.
+// the LogQL of the typed text, so none can change how that text is read. A filter that is switched off is a comment.
+//
+// The server writes the filter for a value of a field, since only it knows where lines have that field.
 
 import { quote, tokens, unquote, withMatchers, withStage, withStageOnce } from '../base/logql.js';
-import { elementsIn, fieldsOf, labelOf } from './fields.js';
-import { term } from './words.js';
+import { labelOf } from './fields.js';
 
-/** @typedef {{ name: string, origin?: import('./fields.js').Field['origin'], isArray?: boolean }} Field */
-
-/**
- * How LogQL counts and selects the values of a field. A count and its filter come from the same one.
- *
- * @typedef {object} Selectable
- * @property {string} name
- * @property {string} label its name in a query
- * @property {string} stage the stage that sets the label, if it needs one
- * @property {boolean} isIndexed whether a selector can test it
- * @property {boolean} isArray whether a line may have several values, of which the label has only the first
- * @property {string[]} elements those of its arrays in the loaded lines
- */
+/** @typedef {{ name: string, isInLine?: boolean }} Field */
 
 /**
  * The changes that views can make to the search.
@@ -25,6 +14,7 @@ import { term } from './words.js';
  * @typedef {object} Actions
  * @property {(filter: string, view?: 'lines' | 'patterns') => void} addStages adds a filter
  * @property {(filter: string) => void} toggleStages adds a filter, or removes it
+ * @property {(filter: string, other?: Added) => void} replaceStages puts another filter in the place of one, or removes it
  * @property {(field: Field, value: string, isWanted: boolean) => void} filter adds the filter for or against a value
  * @property {(name: string) => void} split splits the chart by a field, or by level if the name is empty
  * @property {(field: Field) => void} top shows the most frequent values of a field
@@ -34,18 +24,59 @@ import { term } from './words.js';
  * @property {() => string[]} columns
  */
 
-/** The parser that has found the fields which the page shows. */
+/** The parser that filters share. */
 const FIELDS = '| fields';
 
-/** @param {string} stages those of the state */
-export function filtersIn(stages) {
-  return stages.split('\n').filter((filter) => filter.trim());
+/** The start of a filter that is switched off. */
+const OFF = '# ';
+
+/** A search for one value of a field: its negation, the name and the value. */
+const TERM = /^(-?)([^\s:]+):=("(?:[^"\\]|\\.)*"|[^\s"]+)$/s;
+
+/** @type {Record<string, string | undefined>} */
+const LABEL_OPPOSITES = { '=': '!=', '!=': '=', '=~': '!~', '!~': '=~' };
+/** @type {Record<string, string | undefined>} */
+const LINE_OPPOSITES = { '|=': '!=', '!=': '|=', '|~': '!~', '!~': '|~', '|>': '!>', '!>': '|>' };
+
+/** @typedef {{ filter: string, isOn: boolean }} Added */
+
+/** Returns all filters in the stages of the state. @param {string} stages @returns {Added[]} */
+export function addedIn(stages) {
+  const lines = stages.split('\n').filter((line) => line.trim());
+  return lines.map((line) =>
+    line.startsWith(OFF) ? { filter: line.slice(OFF.length), isOn: false } : { filter: line, isOn: true },
+  );
 }
 
-/** Adds `filter` to the stages of the state, or removes it. @param {string} stages @param {string} filter */
-export function toggled(stages, filter) {
-  const all = filtersIn(stages);
-  return (all.includes(filter) ? all.filter((other) => other !== filter) : [...all, filter]).join('\n');
+/** Returns those that are switched on. @param {string} stages */
+export function filtersIn(stages) {
+  return addedIn(stages).flatMap(({ filter, isOn }) => (isOn ? [filter] : []));
+}
+
+/** Returns the stages with another filter in the place of `filter`, or without it. @param {string} stages @param {string} filter @param {Added} [other] */
+export function replaced(stages, filter, other) {
+  const all = addedIn(stages).flatMap((added) => (added.filter === filter ? (other ?? []) : added));
+  return [...new Set(all.map((added) => (added.isOn ? '' : OFF) + added.filter))].join('\n');
+}
+
+/** Adds a filter, or switches it on. It replaces its negation, because no line passes both. @param {string} stages @param {string} filter */
+export function withAdded(stages, filter) {
+  const known = addedIn(stages).find((added) => added.filter === filter || added.filter === negated(filter));
+  return known ? replaced(stages, known.filter, { filter, isOn: true }) : `${stages}\n${filter}`.trim();
+}
+
+/** Returns the filter with the opposite of its last test, or nothing if that has none, as a range has not. @param {string} filter */
+export function negated(filter) {
+  const all = tokens(filter).filter(({ text }) => text !== '}');
+  const [before, name, operator, value] = [-4, -3, -2, -1].map((at) => all.at(at));
+  if (!operator || value?.kind !== 'string') return '';
+  if (operator.text === 'search') {
+    const term = all.length === 3 && TERM.exec(unquote(value.text));
+    return term ? filter.replace(/(["`])-?/, term[1] ? '$1' : '$1-') : '';
+  }
+  const isOnLabel = (before?.text === '|' || before?.text === '{') && name?.text !== '__error__';
+  const opposite = all.length === 2 ? LINE_OPPOSITES[operator.text] : isOnLabel && LABEL_OPPOSITES[operator.text];
+  return opposite ? filter.slice(0, operator.start) + opposite + filter.slice(operator.end) : '';
 }
 
 /** Applies filters to a log query. @param {string} query @param {string} stages */
@@ -57,30 +88,15 @@ export function withFilters(query, stages) {
   }, query);
 }
 
-/** @param {Field} field @param {import('../api/lines.js').Line[]} lines @returns {Selectable} */
-export function selectable({ name, origin, isArray }, lines) {
+/** Returns the filter for a label or metadata, which leaves out the lines that only have it in their text. @param {string} name @param {string} value */
+export function labelFilter(name, value) {
   const label = labelOf(name);
-  const isIndexed = origin === 'stream' && label === name;
-  const seen = isIndexed ? [] : lines.flatMap((line) => fieldsOf(line).filter((field) => field.name === name));
-  // Other lines than the loaded ones may have the field.
-  const needsParser = seen.length ? seen.some(({ isLabel }) => !isLabel) : !isIndexed && origin !== 'metadata';
-  const stage = label !== name ? `${FIELDS} ${label}=${quote(name)}` : needsParser ? FIELDS : '';
-  // A search for `level` also tests the detected level.
-  const mayBeArray = !isIndexed && name !== 'level';
-  const elements = mayBeArray ? elementsIn(lines, name) : [];
-  return { name, label, stage, isIndexed, elements, isArray: mayBeArray && (Boolean(isArray) || elements.length > 0) };
+  return `${label === name ? '' : `${FIELDS} ${label}=${quote(name)} `}| ${label}=${quote(value)}`;
 }
 
-/** Returns a query whose lines have the field as a label. @param {string} query @param {Selectable} field */
-export function having(query, { label, stage, isIndexed }) {
-  return isIndexed ? withMatchers(query, `${label}!=""`) : withStageOnce(query, stage);
-}
-
-/** Returns the filter for the lines with a value, or without it. @param {Selectable} field @param {string} value @param {boolean} isWanted */
-export function valueFilter({ name, label, stage, isIndexed, isArray }, value, isWanted) {
-  if (isArray && value) return `| search ${quote((isWanted ? '' : '-') + term(name, value))}`;
-  const test = `${label}${isWanted ? '=' : '!='}${quote(value)}`;
-  return isIndexed ? `{${test}}` : `${stage} | ${test}`.trim();
+/** Returns the filter that chooses streams. It is a matcher, unless a query cannot name the label. @param {string} name @param {string} value */
+export function streamFilter(name, value) {
+  return labelOf(name) === name ? `{${name}=${quote(value)}}` : labelFilter(name, value);
 }
 
 /** Returns the filter for the lines with these detected levels. @param {string[]} names */
@@ -93,11 +109,14 @@ export function titleOf(filter) {
   if (filter.startsWith('{')) return filter.slice(1, -1);
   const bars = tokens(filter).flatMap(({ text, start }) => (text === '|' ? [start] : []));
   const stages = [-1, ...bars].map((bar, at) => filter.slice(bar + 1, bars[at]).trim());
-  const [, label, name] = /\| (?:fields|label_format) (\w+)=(?:"|`\{\{\.)([^"}]+)/.exec(filter) ?? [];
+  const [, label, name] = /\| (?:fields|label_format) (\w+)=(?:["`]\{\{\.|")([^"}]+)/.exec(filter) ?? [];
   const isTest = (/** @type {string} */ stage) =>
     !/^$|^(fields|json|logfmt|drop|pattern|label_format)( |$)|^__error__/.test(stage);
   const readable = (/** @type {string} */ stage) => {
-    if (stage.startsWith('search ')) return unquote(stage.slice('search '.length));
+    if (stage.startsWith('search ')) {
+      const words = unquote(stage.slice('search '.length));
+      return words.replace(TERM, (_, not, field, value) => `${field}${not ? '!=' : '='}${value}`);
+    }
     return label ? stage.replace(new RegExp(`\\b${label}(?=[=!<>])`, 'g'), () => name) : stage;
   };
   return stages.filter(isTest).map(readable).join(' ') || filter;

@@ -47,11 +47,6 @@ export function toWords(query) {
   return isPlain(search) && split(search).words === words ? search : query;
 }
 
-/** Returns the term for a field with exactly this value. @param {string} name @param {string} value */
-export function term(name, value) {
-  return `${name}:=${spelled(value)}`;
-}
-
 /** Quotes a value, if a search needs that. @param {string} value */
 export function spelled(value) {
   return /^[\w./@-]+$/.test(value) ? value : `"${value.replace(/["\\]/g, '\\$&')}"`;

@@ -1,29 +1,33 @@
 // The changes that a click in a result can make. Filters go beside the typed text, and never into it.
 
-import { filtersIn, having, selectable, toggled, valueFilter } from '../query/refine.js';
+import { resolveField } from '../api/api.js';
+import { notify } from '../frame/frame.js';
+import { filtersIn, negated, replaced, withAdded } from '../query/refine.js';
 import { columnsOf } from '../query/state.js';
 import { isPlain, withWords } from '../query/words.js';
 import { topValues } from '../views/top.js';
 
 /** @param {import('./page.js').Page} page @returns {import('../query/refine.js').Actions} */
 export function actionsOf(page) {
+  /** @param {import('../query/refine.js').Field} field @param {string} [value] */
+  const resolve = (field, value) => page.translated.then(() => resolveField(page.sent(), field, value));
+  const fail = (/** @type {Error} */ error) => notify(`The field could not be looked up: ${error.message}`);
   /** @type {import('../query/refine.js').Actions} */
   const actions = {
-    addStages: (filter, view) => {
-      const { stages } = page.state;
-      const added = filtersIn(stages).includes(filter) ? stages : toggled(stages, filter);
-      page.refine({ stages: added, view: view ?? page.state.view });
-    },
-    toggleStages: (filter) => page.refine({ stages: toggled(page.state.stages, filter) }),
+    addStages: (filter, view) =>
+      page.refine({ stages: withAdded(page.state.stages, filter), view: view ?? page.state.view }),
+    toggleStages: (filter) =>
+      filtersIn(page.state.stages).includes(filter) ? actions.replaceStages(filter) : actions.addStages(filter),
+    replaceStages: (filter, other) => page.refine({ stages: replaced(page.state.stages, filter, other) }),
     filter: (field, value, isWanted) =>
-      actions.addStages(valueFilter(selectable(field, page.list.lines), value, isWanted)),
+      resolve(field, value).then(({ filter }) => actions.addStages(isWanted ? filter : negated(filter)), fail),
     split: (name) => page.refine({ split: name, baseline: page.state.baseline, live: false }),
-    top: (field) => {
-      const found = selectable(field, page.list.lines);
-      const filter = (/** @type {string} */ value, /** @type {boolean} */ isWanted) =>
-        actions.addStages(valueFilter(found, value, isWanted));
-      topValues(field.name, having(page.sent(), found), found.label, page.shownSpan(), filter, found);
-    },
+    top: (field) =>
+      resolve(field).then((found) => {
+        const filter = (/** @type {string} */ value, /** @type {boolean} */ isWanted) =>
+          actions.filter(field, value, isWanted);
+        topValues(found.field, found.query, found.label, page.shownSpan(), filter);
+      }, fail),
     suggest: ({ query, search }) => {
       const { query: typed, stages } = page.state;
       page.go(search && isPlain(typed) ? { query: withWords(typed, search), stages } : { query });

@@ -1,11 +1,11 @@
 // The controls below the editor: a button for each matcher of the typed selector, an input for its text filter, and a
-// button for each added filter.
+// chip for each added filter, which switches it off, negates it and removes it.
 
 import { labelNames, labelValues } from '../api/api.js';
 import { byId, el, show } from '../base/dom.js';
 import { ALL_STREAMS, isKeyword, parts, quote, withMatcher, withoutMatcher, withText } from '../base/logql.js';
 import { chooser, popup } from '../base/popup.js';
-import { filtersIn, selectable, titleOf, toggled, valueFilter } from '../query/refine.js';
+import { addedIn, negated, streamFilter, titleOf, withAdded } from '../query/refine.js';
 import { isPlain, isSearch, split } from '../query/words.js';
 import { resolve } from '../time/time.js';
 
@@ -30,21 +30,39 @@ export class Filters {
     const { editor, state } = this.page;
     const query = editor.value;
     const found = parts(query);
-    const added = filtersIn(state.stages).map((filter) => this.addedChip(filter));
+    const added = addedIn(state.stages).map((it) => this.addedChip(it));
     this.root.hidden = query.trim() !== '' && !isSearch(query) && !added.length;
     this.text.parentElement?.toggleAttribute('hidden', !found || isPlain(query));
     if (document.activeElement !== this.text) this.text.value = found?.contains?.text ?? '';
     const typed = (found?.matchers ?? []).map((matcher, index) => this.matcherChip(query, matcher, index));
     // Do not redraw while a panel is open, because that would remove it.
-    if (!this.chips.querySelector(':popover-open')) show(this.chips, ...typed, ...added, this.adder(query));
+    if (this.chips.querySelector(':popover-open')) return;
+    const controls = () => [
+      .../** @type {NodeListOf<HTMLElement>} */ (this.chips.querySelectorAll('.added > :not(code)')),
+    ];
+    const focused = controls().findIndex((control) => control.matches(':focus'));
+    const before = controls().length;
+    show(this.chips, ...typed, ...added, this.adder(query));
+    // After a removal, the same place has the control of another filter.
+    if (controls().length === before) controls()[focused]?.focus();
   }
 
-  /** @param {string} filter */
-  addedChip(filter) {
-    const title = titleOf(filter);
-    const onclick = () => this.page.actions.toggleStages(filter);
-    const remove = el('button', { 'aria-label': `Remove the filter ${title}`, onclick }, '×');
-    return el('span', { class: 'chip added' }, el('code', { title: filter }, title), remove);
+  /** @param {import('../query/refine.js').Added} added */
+  addedChip({ filter, isOn }) {
+    const { replaceStages } = this.page.actions;
+    const [title, opposite] = [titleOf(filter), negated(filter)];
+    /** @param {string} verb */
+    const named = (verb) => ({ title: `${verb} the filter`, 'aria-label': `${verb} the filter ${title}` });
+    const onchange = () => replaceStages(filter, { filter, isOn: !isOn });
+    const negate = () => replaceStages(filter, { filter: opposite, isOn: true });
+    return el(
+      'span',
+      { class: isOn ? 'chip added' : 'chip added off' },
+      el('input', { type: 'checkbox', checked: isOn, ...named('Apply'), onchange }),
+      el('code', { title: filter }, title),
+      opposite && el('button', { ...named('Negate'), onclick: negate }, '±'),
+      el('button', { ...named('Remove'), onclick: () => replaceStages(filter) }, '×'),
+    );
   }
 
   /** @param {string} query @param {import('../base/logql.js').Matcher} matcher @param {number} index */
@@ -69,7 +87,7 @@ export class Filters {
       return [chooser(`Value of ${name}`, labelValues(name, resolve(page.state), others), chosen, true)];
     });
     // Words need no selector, unless they would be read otherwise without it.
-    const needsNone = words ? isPlain(without) && isPlain(words) && !split(words).selector : !page.keptStages;
+    const needsNone = words ? isPlain(without) && isPlain(words) && !split(words).selector : !page.state.stages;
     const rest = selector === ALL_STREAMS && needsNone ? words : without;
     const remove = el('button', { 'aria-label': `Remove ${name}`, onclick: () => page.submit({ query: rest }) }, '×');
     return el('span', { class: 'chip' }, change, rest !== query && remove);
@@ -83,9 +101,7 @@ export class Filters {
     const add = (/** @type {string} */ name, /** @type {string} */ value) => {
       if (!isKeyword(name) && (selector || !query.trim()))
         return page.submit({ query: withMatcher(query, name, value) });
-      const filter = valueFilter(selectable({ name, origin: 'stream' }, []), value, true);
-      const stages = page.keptStages;
-      page.submit({ query: query.trim() || '*', stages: stages.includes(filter) ? stages : toggled(stages, filter) });
+      page.submit({ query: query.trim() || '*', stages: withAdded(page.state.stages, streamFilter(name, value)) });
     };
     popup(button, 'One more label', (close) => {
       const span = resolve(page.state);

@@ -106,19 +106,14 @@ export class Page {
     return this.editor.value.trim() !== this.state.query.trim();
   }
 
-  /** The added filters that apply to the text in the editor. More words keep them, and another search does not. */
-  get keptStages() {
-    return `${this.editor.value.trim()} `.startsWith(`${this.state.query.trim()} `) ? this.state.stages : '';
-  }
-
   searchKey() {
     const { query, stages, from, to, order, view } = this.state;
     return JSON.stringify([settings.tenant, query, stages, from, to, order, view]);
   }
 
-  /** Runs the text in the editor, or the `query` that a control has made of it. @param {Partial<State>} [change] */
+  /** Runs the text in the editor, or the `query` that a control has made of it. The added filters stay. @param {Partial<State>} [change] */
   submit(change = {}) {
-    const { query = this.editor.value, stages = this.keptStages } = change;
+    const { query = this.editor.value, stages = this.state.stages } = change;
     this.editor.value = query;
     this.go({ view: this.state.view === 'rules' ? 'lines' : this.state.view, ...change, query, stages });
   }

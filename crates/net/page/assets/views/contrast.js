@@ -152,7 +152,7 @@ function row(found, actions) {
   const buttons = el(
     'span',
     { class: 'do' },
-    kind === 'value' &&
+    ['value', 'element'].includes(kind) &&
       el('button', { onclick: () => actions.split(field), 'aria-label': `Count by ${field}` }, 'Count by'),
     found.selected > 0 && filterButton(found, actions, 'Filter for'),
   );

@@ -1,5 +1,6 @@
 // Shows the result of a log query: its lines, with counts by level or by a field. More lines load on scroll.
 
+import { resolveField } from '../api/api.js';
 import { counting, countLevels, countValues } from '../api/counts.js';
 import { hasId, isMatch, onlyNew } from '../api/lines.js';
 import { Pager } from '../api/pager.js';
@@ -11,7 +12,7 @@ import { notify, parts, reveal } from '../frame/frame.js';
 import { reach } from '../frame/notices.js';
 import { Progress } from '../lines/progress.js';
 import { fieldName, fieldValue, mostFrequent } from '../query/fields.js';
-import { filtersIn, having, levelFilter, selectable, valueFilter } from '../query/refine.js';
+import { filtersIn, levelFilter } from '../query/refine.js';
 import { reasons } from './reasons.js';
 
 /** @typedef {import('../api/counts.js').Counts} Counts */
@@ -193,16 +194,13 @@ export class Search {
   async drawValues(all, name) {
     const { list, span, signal } = this;
     const begun = performance.now();
-    // The bars count each line once, under the first element of an array.
-    const field = { ...selectable({ name }, list.lines), isArray: false };
-    const { label } = field;
-    const parsed = having(sent(this.query, span).text, field);
+    const { query: parsed, label } = await resolveField(sent(this.query, span).text, { name }, undefined, signal);
     const seen = mostFrequent(list.lines.map((line) => fieldValue(line, name)).filter(Boolean));
     const counts = await countValues(parsed, { name, label }, seen, all, this.scope());
     signal.throwIfAborted();
     this.chart.set(counts);
     const buttons = counts.parts.map(({ name: title, colour, lines, values: [value] }) => {
-      const onclick = () => this.actions.addStages(valueFilter(field, value, true));
+      const onclick = () => this.actions.filter({ name }, value, true);
       const text = [el('span', null, title), ` (${counts.about}${short(lines)})`];
       return el('button', { class: colour, title, disabled: value === undefined, onclick }, ...text);
     });

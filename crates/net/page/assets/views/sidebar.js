@@ -1,16 +1,14 @@
 // The side list of labels and fields. Each unfolds to its most frequent values in the whole time range.
 
-import { detectedFields } from '../api/api.js';
-import { hasTooManyValues } from '../api/counts.js';
+import { detectedFields, resolveField } from '../api/api.js';
+import { countLines, hasTooManyValues } from '../api/counts.js';
 import { sent } from '../api/query.js';
 import { el, show } from '../base/dom.js';
 import { needsWholeRange } from '../base/logql.js';
 import { count, several, short } from '../base/numbers.js';
 import { columnOf } from '../lines/table.js';
 import { isBound, namesIn } from '../query/fields.js';
-import { having, selectable, valueFilter } from '../query/refine.js';
 import { writeSpan } from '../time/time.js';
-import { frequentValues } from './top.js';
 
 /** @typedef {import('../api/lines.js').Line} Line */
 /** @typedef {import('../query/refine.js').Field & { values?: number }} Field */
@@ -40,12 +38,14 @@ const chosen = new Map();
 export async function sidebar(root, search, lines, isCheap, isWhole = isCheap || needsWholeRange(search.query)) {
   const streams = [...new Set(lines.map((line) => line.stream))];
   /** @type {Field[]} */
-  const labels = [...new Set(streams.flatMap(Object.keys))].sort().map((name) => ({ name, origin: 'stream' }));
+  const labels = [...new Set(streams.flatMap(Object.keys))].sort().map((name) => ({ name }));
   // A search that has needed slices would time out as a whole.
   const { from, to } = search.span;
   const near = { from: Math.max(from, lines[0].ms - NEAR_MS), to: Math.min(to, lines[0].ms + NEAR_MS) };
   const isPart = !isWhole && (near.from > from || near.to < to);
-  const { fields, isSample } = await fieldsIn(isPart ? { ...search, span: near } : search);
+  const { detected, isSample } = await fieldsIn(isPart ? { ...search, span: near } : search);
+  // A label stands for the field of its name, wherever else lines have that.
+  const fields = detected.filter(({ name }) => labels.every((label) => label.name !== name));
   // The fields of the first lines go first, because prose with a `=` yields many rare ones.
   const common = new Set(namesIn(lines.slice(0, NEWEST)));
   fields.sort((a, b) => Number(common.has(b.name)) - Number(common.has(a.name)) || a.name.localeCompare(b.name));
@@ -71,7 +71,7 @@ export async function sidebar(root, search, lines, isCheap, isWhole = isCheap ||
     isPart && el('button', { class: 'plain', onclick: widen }, 'Use the whole range'),
   );
   const entries = (/** @type {Field[]} */ group) =>
-    group.map((field) => entry(field, search, lines, chosen.get(field.name) ?? telling.includes(field)));
+    group.map((field) => entry(field, search, chosen.get(field.name) ?? telling.includes(field)));
   show(
     root,
     el('h2', null, 'Labels'),
@@ -83,25 +83,27 @@ export async function sidebar(root, search, lines, isCheap, isWhole = isCheap ||
 }
 
 /**
- * Returns the fields that the server detects in the range.
+ * Returns the fields that the server detects in the range, each once.
  *
- * @param {Search} search @returns {Promise<{ fields: Field[], isSample: boolean }>}
+ * @param {Search} search @returns {Promise<{ detected: Field[], isSample: boolean }>}
  */
 async function fieldsIn({ query, span, signal }) {
-  const { fields: detected, isSample } = await detectedFields(sent(query, span).text, span, signal);
-  /** @type {Field[]} */
-  const fields = detected
+  const { text } = sent(query, span);
+  const { fields, isSample } = await detectedFields(text, span, signal);
+  const naming = fields
     .filter(({ label }) => !label.startsWith('__') && !isBound(label))
-    .map(({ label: name, parsers, cardinality: values }) => {
-      // The parser `json` finds single values, and only `fields` enters arrays.
-      const isArray = parsers?.includes('json') && parsers.includes('fields');
-      return { name, origin: parsers ? 'line' : 'metadata', values, isArray };
+    .map(async ({ label: name, cardinality: values }) => {
+      // Such a name is a further place of a stored field, unless a stage has created the label.
+      const found = name.endsWith('_extracted') ? await resolveField(text, { name }, undefined, signal) : null;
+      return { name: found?.field ?? name, values };
     });
-  return { fields, isSample };
+  // The values of several places overlap, so their number is unknown.
+  const byName = Map.groupBy(await Promise.all(naming), ({ name }) => name);
+  return { detected: [...byName].map(([name, places]) => (places.length > 1 ? { name } : places[0])), isSample };
 }
 
-/** @param {Field} field @param {Search} search @param {Line[]} lines @param {boolean} open */
-function entry(field, search, lines, open) {
+/** @param {Field} field @param {Search} search @param {boolean} open */
+function entry(field, search, open) {
   const { name, values } = field;
   const body = el('div', null, el('small', null, 'Counting …'));
   const number = values !== undefined && el('small', null, `${short(values)} value${values === 1 ? '' : 's'}`);
@@ -119,7 +121,7 @@ function entry(field, search, lines, open) {
   );
   const details = el('details', { open }, summary, body, uses);
   const fill = () =>
-    topValues(selectable(field, lines), search).then(
+    topValues(field, search).then(
       (rows) => show(body, ...rows),
       (error) =>
         show(
@@ -133,21 +135,23 @@ function entry(field, search, lines, open) {
   return details;
 }
 
-/** @param {import('../query/refine.js').Selectable} field @param {Search} search */
+/** @param {Field} field @param {Search} search */
 async function topValues(field, { query, span, signal, actions }) {
   const { name } = field;
-  const top = await frequentValues(having(sent(query, span).text, field), field, span, signal, VALUES_MAX);
+  const found = await resolveField(sent(query, span).text, field, undefined, signal);
+  const counted = await countLines(found.query, span, signal, found.label, VALUES_MAX + 1);
+  const top = counted.filter(({ value }) => value).slice(0, VALUES_MAX);
   if (!top.length) return [el('small', null, 'No values')];
   const rows = top.map(({ value, lines }) => {
     const include = el(
       'button',
-      { title: `Filter for ${name} ${value}`, onclick: () => actions.addStages(valueFilter(field, value, true)) },
+      { title: `Filter for ${name} ${value}`, onclick: () => actions.filter(field, value, true) },
       el('span', null, value),
       el('small', null, count(lines)),
     );
     include.style.setProperty('--share', `${(100 * lines) / top[0].lines}%`);
     const title = `Filter out ${name} ${value}`;
-    const exclude = () => actions.addStages(valueFilter(field, value, false));
+    const exclude = () => actions.filter(field, value, false);
     return el('div', { class: 'top' }, include, el('button', { title, 'aria-label': title, onclick: exclude }, '−'));
   });
   return [el('p', { class: 'scope' }, 'Lines in the whole time range'), ...rows];

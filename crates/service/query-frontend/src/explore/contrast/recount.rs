@@ -69,6 +69,8 @@ fn take_doubtful(query: &LogExpr, found: &mut Candidates) -> BTreeMap<String, BT
                     found.skipped.insert(field);
                 }
             }
+            // The lines without `env_extracted` may well have `env`.
+            Resolved::Stored(field) if it.value.is_empty() && field != it.field => {}
             _ => found.exact.push(it),
         }
     }
