@@ -30,7 +30,9 @@ function searchedWords(query) {
   const texts = tokens(query).filter((token, at, all) => token.kind === 'string' && all[at - 1]?.text === 'search');
   const requoted = texts.map(({ text }) => unquote(text).replace(/(?<=\S:(?:!?=)?)'([^'"]*)'(?![^\s)])/g, '"$1"'));
   const terms = requoted.flatMap((text) => [...text.matchAll(TERM)]);
-  return terms.flatMap(([, not, phrase, word]) => {
+  // The whole value of a field is no text to look for: `code:="1"` would mark every 1.
+  const words = terms.filter(([term]) => !/^[^"]*:="/.test(term));
+  return words.flatMap(([, not, phrase, word]) => {
     if (not || /^(AND$|OR$|[<>]|!=)/.test(word ?? '')) return [];
     if (word === undefined) return phrase ? [escaped(phrase.replace(/\\(["\\])/g, '$1'))] : [];
     return word.split('*').filter(Boolean).map(anyCase);
