@@ -17,6 +17,7 @@ mod numbers;
 mod other_sites;
 mod refusals;
 mod returning;
+mod rows;
 mod rules;
 mod searching;
 mod tables;

@@ -41,8 +41,8 @@ async fn chosen_columns_are_in_the_table_the_link_and_the_csv() -> Result<()> {
     browser.click(".panel button", "the columns as CSV").await?;
     let csv = browser.until("window.downloaded ?? null").await?;
     let rows: Vec<&str> = csv.as_str().context("a file")?.lines().collect();
-    ensure!(rows.len() == 1201 && rows[0] == r#""timestamp","user","msg","version""#, "{}", rows[0]);
-    ensure!(rows[1].ends_with(r#"Z,"'=1+1","request 1199.","'2.4.0""#), "{}", rows[1]);
+    ensure!(rows.len() == 1201 && rows[0] == r#""timestamp","detected_level","user","msg","version""#, "{}", rows[0]);
+    ensure!(rows[1].ends_with(r#"Z,"unknown","'=1+1","request 1199.","'2.4.0""#), "{}", rows[1]);
 
     browser.click_in_menu("#link", "Copy link").await?;
     browser.open(browser.until("window.copied ?? null").await?.as_str().context("a link")?).await?;

@@ -15,7 +15,7 @@ async fn markup_in_lines_labels_fields_and_errors_is_text() -> Result<()> {
     browser.open(&server.url()).await?;
     browser.click(".volumes button", "<img src=x").await?;
     browser.shows(".chip", "<img src=x").await?;
-    browser.click("#lines .line", "script_=<img").await?;
+    browser.click("#lines .line", "</script>=<img").await?;
     browser.shows(".details td", "<script>").await?;
     browser.click("#range", "Last 1 hour").await?;
     browser.press(Key::Escape).await?;

@@ -68,6 +68,7 @@ files![
     "index.html",
     "lines/details.js",
     "lines/download.js",
+    "lines/formats.js",
     "lines/list.js",
     "lines/live.js",
     "lines/message.js",

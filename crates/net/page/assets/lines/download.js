@@ -7,6 +7,7 @@ import { bytes, several } from '../base/numbers.js';
 import { notify } from '../frame/frame.js';
 import { asObject } from './details.js';
 import { plain } from './paint.js';
+import { exported } from './table.js';
 
 /** @typedef {import('../api/lines.js').Line} Line */
 
@@ -20,7 +21,7 @@ import { plain } from './paint.js';
 export function lineDownloads({ query, span, lines, columns }, close) {
   const size = bytes(lines.reduce((sum, line) => sum + line.text.length + 1, 0));
   const all = Object.entries({ raw: 'text', jsonl: 'JSON lines', csv: 'CSV' });
-  const table = () => downloadAll(query, span(), 'csv', columns.join(','));
+  const table = () => downloadAll(query, span(), 'csv', exported(columns, lines).join(','));
   return [
     el('p', { class: 'quiet' }, 'Every matching line of the time range'),
     columns.length > 0 && choice('Download the columns as CSV', table, close),

@@ -8,8 +8,8 @@ import { settings } from '../base/settings.js';
 import { searched } from '../query/marks.js';
 import { clock } from '../time/time.js';
 import { messageOf } from './message.js';
-import { painted, plain } from './paint.js';
-import { cells, heads, measured, oneLine } from './table.js';
+import { collapsed, excerpt, hasMatch, painted, plain } from './paint.js';
+import { cells, heads, measured } from './table.js';
 
 /** @typedef {import('../api/lines.js').Line} Line */
 
@@ -53,6 +53,8 @@ export class List {
     this.current = null;
     /** @type {string | null} */
     this.source = null;
+    /** Called when a line has been opened or closed. */
+    this.toggled = () => {};
     this.planned = 0;
     this.resized = new ResizeObserver((entries) => this.measure(entries));
     addEventListener('scroll', () => this.plan(), { passive: true });
@@ -71,6 +73,7 @@ export class List {
     this.marked = searched(query);
     this.isFormatted = hasStage(query, 'line_format');
     this.open.clear();
+    this.toggled = () => {};
     this.current = null;
     this.lines = lines;
     this.relayout();
@@ -91,18 +94,21 @@ export class List {
   }
 
   /**
-   * Adds newer lines at the top and truncates the list to `most`. The visible rows stay in place.
+   * Adds newer lines at the top and truncates the list to `most`. Rows that the user is reading stay in place.
    *
    * @param {Line[]} lines @param {number} most
    */
   prepend(lines, most) {
-    const above = this.root.getBoundingClientRect().top < 0;
+    const selection = getSelection();
+    const isSelected = selection?.isCollapsed === false && this.root.contains(selection.anchorNode);
+    const isRead =
+      this.root.getBoundingClientRect().top < 0 || isSelected || this.root.querySelector('.open, :focus-visible');
     const before = this.root.offsetHeight;
     const wasEmpty = !this.lines.length;
     this.lines = lines.concat(this.lines).slice(0, most);
     if (wasEmpty) return this.relayout();
     this.layout();
-    if (above) scrollBy(0, this.tops[Math.min(lines.length, this.lines.length)] || this.root.offsetHeight - before);
+    if (isRead) scrollBy(0, this.tops[Math.min(lines.length, this.lines.length)] || this.root.offsetHeight - before);
     this.draw();
   }
 
@@ -238,7 +244,9 @@ export class List {
       el('time', null, clock(line.ms)),
       el('span', { class: 'level' }, line.level === 'unknown' ? '' : line.level),
       source,
-      ...(this.columns.length ? cells(line, this.columns, this.marked, isWhole) : [this.text(line, isWhole, isOpen)]),
+      ...(this.columns.length
+        ? cells(line, this.columns, this.marked, isWhole, isOpen)
+        : [this.text(line, isWhole, isOpen)]),
     );
     const classes = `row ${line.level}${isOpen ? ' open' : ''}${isMatch(line) ? '' : ' context'}`;
     return el('li', { class: classes }, head, isOpen && this.details(line, index));
@@ -250,17 +258,13 @@ export class List {
    * @param {Line} line @param {boolean} hasBreaks @param {boolean} isOpen
    */
   text(line, hasBreaks, isOpen) {
+    const { marked } = this;
+    if (isOpen) return el('span', { class: 'text' }, ...painted(line.text, marked));
     const own = Object.entries(line.metadata).filter(([name]) => name !== 'detected_level' && !name.startsWith('__'));
-    const isVerbatim = isOpen || settings.raw || this.isFormatted;
-    const { message, rest } = isVerbatim ? { message: line.text, rest: '' } : messageOf(line);
-    const metadata = oneLine((rest && `  ${rest}`) + own.map(([name, value]) => ` ${name}=${value}`).join(''));
-    const after = metadata && !isOpen && el('span', { class: 'quiet' }, ...painted(metadata, this.marked));
-    return el(
-      'span',
-      { class: 'text' },
-      ...painted(hasBreaks ? message : oneLine(message), this.marked, isOpen),
-      after,
-    );
+    const { message, rest } = settings.raw || this.isFormatted ? { message: line.text, rest: '' } : messageOf(line);
+    const quiet = (rest && `  ${rest}`) + own.map(([name, value]) => ` ${name}=${value}`).join('');
+    const found = hasMatch(message + quiet, marked) ? '' : excerpt(line, marked);
+    return el('span', { class: 'text' }, ...collapsed(message, quiet + (found && `  ${found}`), marked, hasBreaks));
   }
 
   /** @param {Line} line */
@@ -281,6 +285,7 @@ export class List {
     this.layout();
     this.draw();
     this.focus(line);
+    this.toggled();
   }
 
   /** @param {Line} line */

@@ -1,4 +1,4 @@
-// The live tail view. New lines are added at the top, or buffered while it is paused.
+// The live tail view. New lines are added at the top, or buffered while it is paused. An open line pauses it.
 
 import { nanos, within } from '../api/api.js';
 import { linesOf } from '../api/lines.js';
@@ -29,6 +29,8 @@ export class Live {
     /** @type {Line[]} */
     this.waiting = [];
     this.isPaused = false;
+    /** Whether an open line has caused the pause, which then ends when the last one is closed. */
+    this.isReading = false;
     /** The lines that have arrived, and those that the server has skipped. */
     this.received = 0;
     this.dropped = 0;
@@ -53,6 +55,7 @@ export class Live {
     Object.assign(this, { received: lines.length, hasOlder: page.cursor !== '' });
     reveal('live');
     this.list.set(lines, text);
+    this.list.toggled = () => signal.aborted || this.pauseForOpenLines();
     this.draw();
     shown();
     const since = now() - (performance.now() - begun);
@@ -85,8 +88,17 @@ export class Live {
     this.draw();
   }
 
+  /** New lines would push an open line off the screen, and at last out of the list. */
+  pauseForOpenLines() {
+    const isOpen = this.list.lines.some((line) => this.list.open.has(line));
+    if (isOpen ? this.isPaused : !this.isReading) return;
+    this.toggle();
+    this.isReading = isOpen;
+  }
+
   toggle() {
     this.isPaused = !this.isPaused;
+    this.isReading = false;
     if (!this.isPaused && this.waiting.length) this.list.prepend(this.waiting, KEPT_MAX);
     this.waiting = [];
     this.draw();

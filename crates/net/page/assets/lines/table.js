@@ -1,10 +1,11 @@
 // The list as a table: the cells of a line, the head above them, and the choice of columns.
 
 import { el } from '../base/dom.js';
+import { levelOf } from '../base/levels.js';
 import { chooser } from '../base/popup.js';
 import { fieldsOf, fieldValue, namesIn } from '../query/fields.js';
-import { isShown, MESSAGES } from './message.js';
-import { painted, plain } from './paint.js';
+import { isShown, MESSAGES, outsideFields } from './message.js';
+import { collapsed, excerpt, hasMatch, painted, plain, widthOf } from './paint.js';
 
 /** @typedef {import('../api/lines.js').Line} Line */
 /** @typedef {{ name: string, width: number }} Column `width` is in characters */
@@ -27,17 +28,13 @@ export function columnOf(name) {
   return name === LINE ? `${LINE}_extracted` : name;
 }
 
-/** Returns the number of characters that a text is wide. Those of East Asia and emoji take two. @param {string} text */
-function widthOf(text) {
-  const start = text.slice(0, WIDTH_MAX);
-  return start.length + (start.match(/[\u1100-\u115f\u2e80-\ud7a3\uf900-\ufaff\uff00-\uff60]/g)?.length ?? 0);
-}
-
 /** Gives each column the width that most of its values need. @param {string[]} names @param {Line[]} lines @returns {Column[]} */
 export function measured(names, lines) {
   const sample = lines.slice(0, SAMPLE);
   return names.map((name) => {
-    const lengths = sample.map((line) => widthOf(plain(cellText(line, name)))).sort((a, b) => a - b);
+    const lengths = sample
+      .map((line) => widthOf(plain(cellText(line, name)).slice(0, WIDTH_MAX)))
+      .sort((a, b) => a - b);
     const most = lengths[Math.floor(0.98 * lengths.length)] ?? 0;
     // The head also has a button.
     return { name, width: Math.min(WIDTH_MAX, Math.max(widthOf(name) + 3, most + 1)) };
@@ -52,20 +49,45 @@ function sized(cell, { width }) {
   return cell;
 }
 
-/** @param {Line} line @param {Column[]} columns @param {string[]} marked @param {boolean} isWhole whether line breaks stay */
-export function cells(line, columns, marked, isWhole) {
-  return columns.map((column) => {
-    const text = cellText(line, column.name);
-    return sized(
-      el('span', { class: 'text cell' }, ...painted(isWhole ? text : oneLine(text), marked, isWhole)),
-      column,
-    );
+/**
+ * Returns the cells of a line. The last one also has the text that no column can show, and a match that no cell has.
+ *
+ * @param {Line} line @param {Column[]} columns @param {string[]} marked @param {boolean} hasBreaks @param {boolean} isOpen
+ */
+export function cells(line, columns, marked, hasBreaks, isOpen) {
+  const texts = columns.map(({ name }) => cellText(line, name));
+  const outside = columns.some(({ name }) => name === LINE) ? '' : outsideFields(line);
+  const found = [...texts, outside].some((text) => hasMatch(text, marked)) ? '' : excerpt(line, marked);
+  return texts.map((text, at) => {
+    const more = at === texts.length - 1 ? [outside, found].filter(Boolean).join('  ') : '';
+    const quiet = text && more ? `  ${more}` : more;
+    const nodes = isOpen
+      ? [...painted(text, marked), el('span', { class: 'quiet' }, ...painted(quiet, marked))]
+      : collapsed(text, quiet, marked, hasBreaks);
+    return sized(el('span', { class: 'text cell' }, ...nodes), columns[at]);
   });
 }
 
-/** @param {string} text */
-export function oneLine(text) {
-  return text.replace(/\s*[\r\n]+\s*/g, ' ↵ ');
+/** Returns the columns of an export that has all that the table shows of `lines`. @param {string[]} names @param {Line[]} lines */
+export function exported(names, lines) {
+  const isLabel = (/** @type {Line} */ line, /** @type {string} */ name) =>
+    name in line.stream || name in line.metadata;
+  // The server's level is missing if a stage has dropped it, or if the tenant detects none.
+  const undetected = lines.filter((line) => line.level !== 'unknown' && levelOf(detected(line)) !== line.level);
+  const levels = ['level', 'severity'].filter((name) => undetected.some((line) => fieldValue(line, name)));
+  const columns = names.flatMap((name) => {
+    // An export keeps this name for the time of the line, and prefers a label to a field of the text.
+    if (name === 'timestamp') return [`${name}_extracted`];
+    const isBoth = (/** @type {Line} */ line) => isLabel(line, name) && line.fields.some(([own]) => own === name);
+    return name !== LINE && lines.some(isBoth) ? [name, `${name}_extracted`] : [name];
+  });
+  const needsLine = !names.includes(LINE) && lines.some(outsideFields);
+  return ['detected_level', ...levels, ...columns, ...(needsLine ? [LINE] : [])];
+}
+
+/** @param {Line} line */
+function detected({ stream, metadata, parsed }) {
+  return { detected_level: parsed.detected_level ?? metadata.detected_level ?? stream.detected_level };
 }
 
 /** @param {Column[]} columns @param {(name: string) => void} remove */
@@ -86,7 +108,9 @@ export function suggested(lines) {
   const sample = lines.slice(0, SAMPLE);
   const varies = (/** @type {string} */ name) => new Set(sample.map((line) => fieldValue(line, name))).size > 1;
   const telling = sample.flatMap((line) =>
-    fieldsOf(line).filter(({ name, value, origin }) => origin !== 'stream' && !isShown(line, name, value)),
+    fieldsOf(line).filter(
+      ({ name, value, origin }) => origin !== 'stream' && name !== 'detected_level' && !isShown(line, name, value),
+    ),
   );
   const own = new Set(telling.map(({ name }) => name));
   const names = namesIn(sample).filter((name) => own.has(name));

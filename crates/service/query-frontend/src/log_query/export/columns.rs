@@ -72,9 +72,13 @@ impl Columns {
             let is_own = |label: &str| !shared.contains(label) && label.bytes().any(|byte| byte.is_ascii_alphabetic());
             entry.parsed().find(|(label, _)| field_names::selects(label, name) && is_own(label))
         };
+        // The time and the line take the names of their columns from labels, too.
+        let displaced = |name: &str| origins(name).find(|origin| [TIMESTAMP, LINE].contains(origin)).and_then(label);
         let value = |((known, values), (_, name)): ((Option<String>, Vec<String>), &(String, String))| match known {
             Some(value) => value,
-            None if values.is_empty() => parsed(name).map_or_else(String::new, |(_, value)| value.to_owned()),
+            None if values.is_empty() => {
+                parsed(name).map(|(_, value)| value.to_owned()).or_else(|| displaced(name)).unwrap_or_default()
+            }
             None => values.join(", "),
         };
         known.into_iter().zip(in_line).zip(&self.0).map(value).collect()

@@ -214,6 +214,21 @@ mod tests {
     }
 
     #[test]
+    fn fields_named_like_the_time_or_the_line_have_a_suffix() {
+        let format = Format::parse("csv", "timestamp_extracted,line_extracted").unwrap();
+        let metadata = &[("line", "42"), ("timestamp", "noon")][..];
+        for (stages, line, metadata) in [
+            ("", "timestamp=noon line=42", &[][..]),
+            ("", "text", metadata),
+            ("| logfmt | line_format `text`", "timestamp=noon line=42", &[][..]),
+        ] {
+            let query = format!("{{app=`x`}} {stages}");
+            let entries = crate::tests::answer(&query, skald_model::Direction::Forward, &[("x", 7, line, metadata)]);
+            assert_eq!(encode(&format, &entries), "1970-01-01T00:00:00.000000007Z,\"noon\",42\r\n", "{line} {stages}");
+        }
+    }
+
+    #[test]
     fn columns_in_any_script() {
         let mut rows = skald_model::RowsBuilder::new();
         let line = r#"{"결과":"실패","\uc9c0\uc5ed":"부산","주문":{"번호":7},"größe":9}"#;
