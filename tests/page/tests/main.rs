@@ -19,6 +19,7 @@ mod numbers;
 mod other_sites;
 mod refusals;
 mod returning;
+mod rows;
 mod rules;
 mod searching;
 mod tables;

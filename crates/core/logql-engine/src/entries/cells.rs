@@ -24,7 +24,12 @@ impl<'a> LogEntry<'a> {
                 name => field_names::as_labels(name).iter().find_map(|name| self.label(name)),
             };
             let field = || in_line.get_or_insert_with(|| self.cells_in_line(columns))[at].take();
-            label.map(Cow::Borrowed).or_else(field).unwrap_or_default()
+            // The time and the line take the names of their columns from labels, too.
+            let displaced = || match label_names::original(name) {
+                Some(own @ (Self::TIMESTAMP_COLUMN | Self::LINE_COLUMN)) => self.label(own).map(Cow::Borrowed),
+                _ => None,
+            };
+            label.map(Cow::Borrowed).or_else(field).or_else(displaced).unwrap_or_default()
         })
     }
 
