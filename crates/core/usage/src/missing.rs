@@ -1,11 +1,8 @@
 //! The part of the record of refusals that queries warn of: lines that were meant to be stored, and never will be.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-    ops::Range,
-};
+use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 
+use skald_logql::{Matcher, demoted};
 use skald_model::TenantId;
 
 use crate::{
@@ -27,8 +24,8 @@ pub struct MissingLines {
 /// The streams and hours that one selector of a query reads.
 #[derive(Debug)]
 pub struct SelectedHours {
-    /// The streams of each tenant.
-    pub selections: BTreeMap<TenantId, Selection>,
+    /// The matchers on labels for each tenant. The record has no lines, so a demoted label passes any matcher.
+    pub matchers: BTreeMap<TenantId, Vec<Matcher>>,
     /// Hours since the epoch.
     pub hours: Range<i64>,
 }
@@ -65,16 +62,19 @@ impl MissingLines {
         self.days.values().any(|table| table.accounts.contains_key(tenant))
     }
 
-    /// Returns the lines that arrived within any of `selected`, largest total first. A line counts once. CPU-bound.
-    pub fn totals(&self, selected: &[SelectedHours]) -> Vec<MissingTotal> {
-        let tenants: BTreeSet<&TenantId> = selected.iter().flat_map(|one| one.selections.keys()).collect();
+    /// Returns the lines of the `visible` streams that arrived within any of `selected`, largest total first. A line counts
+    /// once. CPU-bound.
+    pub fn totals(&self, visible: &BTreeMap<TenantId, Selection>, selected: &[SelectedHours]) -> Vec<MissingTotal> {
         let mut totals = BTreeMap::new();
-        for tenant in tenants {
+        for (tenant, visible) in visible {
             for (day, table) in &self.days {
                 for (subject, counts) in table.accounts.get(tenant).into_iter().flat_map(|account| &account.rows) {
                     let Some((refusal, reason)) = missing_lines_of(subject) else { continue };
+                    if !visible.includes(&refusal.labels) {
+                        continue;
+                    }
                     let selects_stream = |one: &&SelectedHours| {
-                        one.selections.get(tenant).is_some_and(|selection| selection.includes(&refusal.labels))
+                        one.matchers.get(tenant).is_some_and(|matchers| demoted::may_match(matchers, &refusal.labels))
                     };
                     let ranges: Vec<_> = selected.iter().filter(selects_stream).map(|one| &one.hours).collect();
                     for (hour, &lines) in (i64::from(*day) * DAY_HOURS..).zip(counts) {
@@ -140,8 +140,11 @@ mod tests {
     }
 
     fn selected(selector: &str, hours: Range<i64>) -> SelectedHours {
-        let selection = Selection { matchers: parse_matchers_allow_empty(selector).unwrap(), hides_streams: false };
-        SelectedHours { selections: [(tenant("t"), selection)].into(), hours }
+        SelectedHours { matchers: [(tenant("t"), parse_matchers_allow_empty(selector).unwrap())].into(), hours }
+    }
+
+    fn all_streams() -> BTreeMap<TenantId, Selection> {
+        ["t", "u"].map(|name| (tenant(name), Selection::default())).into()
     }
 
     #[test]
@@ -155,7 +158,7 @@ mod tests {
             ] {
                 let missing = record([("t", 3, refusal.clone(), 7)], usize::MAX);
                 let expect = Vec::from_iter(is_missing.then_some(MissingTotal { reason, lines: 7, hours: 27..28 }));
-                assert_eq!(missing.totals(&[selected("{}", 0..99)]), expect, "{refusal:?}");
+                assert_eq!(missing.totals(&all_streams(), &[selected("{}", 0..99)]), expect, "{refusal:?}");
                 assert_eq!(missing.concerns(&tenant("t")), is_missing, "{refusal:?}");
             }
         }
@@ -180,7 +183,7 @@ mod tests {
             (vec![selected(b, 0..99)], vec![(8, 30..31), (4, 29..30)]),
             (vec![selected(r#"{app="c"}"#, 0..99)], vec![]),
         ] {
-            let totals = missing.totals(&selected).into_iter().map(|total| (total.lines, total.hours));
+            let totals = missing.totals(&all_streams(), &selected).into_iter().map(|total| (total.lines, total.hours));
             assert_eq!(Vec::from_iter(totals), expect, "{selected:?}");
         }
     }
@@ -190,6 +193,6 @@ mod tests {
         let rows = (0..1000).map(|number| ("t", 0, of_app(Reason::LineTooLong, &number.to_string()), 1));
         let missing = record(rows, 10_000);
         assert!(missing.days[&1].memory_bytes() <= 10_000);
-        assert_eq!(missing.totals(&[selected("{}", 0..99)])[0].lines, 1000);
+        assert_eq!(missing.totals(&all_streams(), &[selected("{}", 0..99)])[0].lines, 1000);
     }
 }

@@ -246,8 +246,10 @@ async fn every_reason_is_counted_by_two_distributors_across_restarts() -> Result
 #[tokio::test(flavor = "multi_thread")]
 async fn a_team_learns_of_its_own_refusals_only() -> Result<()> {
     let red = user("red", &["t"], &["query"], &json!({"t": "{team=`red`}"}));
-    let settings = ["-limits_config.max_line_size=5", "-querier.multi_tenant_queries_enabled=true"];
-    let skald = Skald::start(vec![red], &settings).await?;
+    let settings = ["-limits_config.max_line_size=5", "-querier.multi_tenant_wildcard_enabled=true"];
+    let reds = user("reds", &["*"], &["query"], &json!({"*": "{team=`red`}"}));
+    let no_debug = user("no-debug", &["t"], &["query"], &json!({"t": "{detected_level!=`debug`}"}));
+    let skald = Skald::start(vec![red, reds, no_debug], &settings).await?;
     let (admin, red) = (skald.as_user("admin", "t"), skald.as_user("red", "t"));
     push(&admin, "{\"streams\":", 400).await?;
     push(&skald.as_user("admin", "u"), &body(&json!({"team": "red", "app": "u"}), now(), &json!({})), 400).await?;
@@ -295,7 +297,9 @@ async fn a_team_learns_of_its_own_refusals_only() -> Result<()> {
         anyhow::Ok(caller.get("/loki/api/v1/query_range", &[("query", query)]).await?.1)
     };
     until("queries warn", async || Ok(body_of(&red, "{app=`report`}").await?.contains("did not store"))).await?;
-    let both = skald.as_user("admin", "t|u");
+    let [both, all, all_of_red, reds, no_debug] =
+        [("admin", "t|u"), ("admin", "*"), ("red", "*"), ("reds", "*"), ("no-debug", "t")]
+            .map(|(name, tenant)| skald.as_user(name, tenant));
     for (caller, query, expect) in [
         (&red, "{team=~`.+`}", Some("did not store 1 line of")),
         (&red, "{team=`blue`}", None),
@@ -304,6 +308,16 @@ async fn a_team_learns_of_its_own_refusals_only() -> Result<()> {
         (&both, "{team=~`.+`}", Some("did not store 3 lines of")),
         (&both, "{__tenant_id__=`u`}", Some("did not store 1 line of")),
         (&both, "{team=`blue`, __tenant_id__=`u`}", None),
+        (&all, "{team=~`.+`}", Some("did not store 3 lines of")),
+        (&all, "{__tenant_id__=`u`}", Some("did not store 1 line of")),
+        (&all_of_red, "{team=~`.+`}", Some("did not store 1 line of")),
+        (&all_of_red, "{__tenant_id__=`u`}", None),
+        (&reds, "{team=~`.+`, detected_level=`error`}", Some("did not store 2 lines of")),
+        (&reds, "{team=`blue`, detected_level=`error`}", None),
+        // The missing lines may have had a level that this user must not see.
+        (&no_debug, "{team=~`.+`}", None),
+        (&no_debug, "{team=~`.+`, detected_level!=`debug`}", None),
+        (&no_debug, "{team=~`.+`, detected_level=`error`}", None),
     ] {
         let text = body_of(caller, query).await?;
         let is_right = expect.map_or(!text.contains("did not store"), |warning| text.contains(warning));

@@ -2,7 +2,10 @@
 //!
 //! They are no [omissions](crate::request::Omissions): the result has all stored lines, so exports and rules go on.
 
-use skald_logql::Expr;
+use std::collections::BTreeMap;
+
+use skald_logql::{Expr, Matcher};
+use skald_model::TenantId;
 use skald_server::query_text;
 use skald_usage::{Amount, HOUR_NS, MissingTotal, SelectedHours};
 use skald_wire::task::StreamsTask;
@@ -13,7 +16,8 @@ use super::{
 };
 use crate::{
     engine::Engine,
-    request::{RequestContext, describe_times, inspect},
+    error::QueryError,
+    request::{RequestContext, Scope, describe_times, inspect},
 };
 
 /// Maximum number of warnings. Each is for one reason.
@@ -45,15 +49,29 @@ pub(crate) async fn warn_of_missing_lines(
         for StreamsTask { selector, range: (from, to), .. } in reads {
             if to.0 > earliest_ns {
                 let hours = whole_hours(from.0.max(earliest_ns), to.0);
-                selected.push(SelectedHours { selections: selections(&scope, &selector)?, hours });
+                selected.push(SelectedHours { matchers: label_matchers(&scope, &selector)?, hours });
             }
         }
-        Ok(missing.totals(&selected).iter().take(WARNINGS_MAX).map(warning).collect())
+        // The user's selector is strict: a stream that may have hidden lines is left out.
+        let visible = selections(&scope, "{}")?;
+        Ok(missing.totals(&visible, &selected).iter().take(WARNINGS_MAX).map(warning).collect())
     };
     engine.dispatcher.work(add_up).await.unwrap_or_else(|error| {
         tracing::debug!(request_id = %request.id, error = query_text(&error), "query runs without the record of refusals");
         Vec::new()
     })
+}
+
+/// Returns the matchers by which each tenant's streams are read for `selector`. A matcher on metadata becomes a filter, and
+/// so passes the streams without such a label: the missing lines may have had any metadata.
+fn label_matchers(scope: &Scope, selector: &str) -> Result<BTreeMap<TenantId, Vec<Matcher>>, QueryError> {
+    let mut matchers = BTreeMap::new();
+    for (index, source) in scope.sources().iter().enumerate() {
+        if let Some(rewritten) = scope.rewrite(index, selector)? {
+            matchers.insert(source.tenant.clone(), skald_logql::parse_log_task(&rewritten.text)?.matchers);
+        }
+    }
+    Ok(matchers)
 }
 
 /// The text has no labels, which a delete request may have erased since.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use skald_model::TenantId;
+use skald_model::{DEMOTED_VALUE, TenantId};
 use skald_usage::{Amount, Kind, Meter, Reason, Refusal, Table};
 use skald_wire::api::UsageApi;
 use tokio::time::{sleep, timeout};
@@ -28,7 +28,8 @@ impl UsageApi for Gateway {
             return std::future::pending().await;
         }
         let (meter, mut table) = (Meter::of(Kind::Refusals, u64::MAX), Table::of(Kind::Refusals));
-        let refusal = Refusal::of_stream(Reason::RuleThrottle, &Labels::from_pairs([("app", "x"), ("team", "red")]));
+        let labels = Labels::from_pairs([("app", "x"), ("team", "red"), ("user", DEMOTED_VALUE)]);
+        let refusal = Refusal::of_stream(Reason::RuleThrottle, &labels);
         meter.refused(Some(&TenantId::new("t").unwrap()), refusal, Amount::of_lines(7, 70));
         table.merge(meter.take(), 19);
         let days = vec![pb::RefusalTable { day: (NOW / HOUR / 24) as u32, encoded: table.encode().into() }];
@@ -53,7 +54,9 @@ impl UsageApi for Gateway {
 }
 
 fn world(answers_max: usize) -> (World, Arc<Gateway>) {
-    let world = World::new(Limits::default(), |task| match task {
+    let mut limits = Limits::default();
+    limits.demote_labels.metadata = ["pod", "team"].map(str::to_owned).into();
+    let world = World::new(limits, |task| match task {
         Task::Metric(task) => Ok(instants::evaluate(task).0),
         Task::Leaf(leaf) => Ok(instants::evaluate(leaf.metric.as_ref().unwrap()).0),
         Task::Freshness(_) => Ok(Outcome::Freshness(pb::FreshnessOutcome::default())),
@@ -123,6 +126,32 @@ async fn only_a_reader_of_the_stream_and_the_hour_is_warned() {
 
     world.now_ns.store(NOW + 26 * HOUR, Ordering::Relaxed);
     assert!(!body(&world, "query_range?since=48h", "{app=`x`}", &[]).await.contains(WARNING), "a copy expires");
+}
+
+#[tokio::test]
+async fn only_the_labels_of_a_stream_rule_out_its_warning() {
+    let (world, _) = world(1);
+    until_warned(&world).await;
+    // Each matcher, and whether it selects the value `red`.
+    let tests = [
+        ("=`red`", true),
+        ("=`blue`", false),
+        ("!=`red`", false),
+        ("=~`r.+`", true),
+        ("!~`b.*`", true),
+        ("=``", false),
+    ];
+    // The stream has `team`, which also tests metadata, as a label.
+    for name in ["detected_level", "pod", "user", "team"] {
+        for (test, selects_red) in tests {
+            for app in ["x", "y"] {
+                let query = format!("{{app=`{app}`, {name}{test}}}");
+                let expect = app == "x" && (name != "team" || selects_red);
+                let body = body(&world, "query_range?since=6h", &query, &[]).await;
+                assert_eq!(body.contains(WARNING), expect, "{query}");
+            }
+        }
+    }
 }
 
 #[tokio::test]
