@@ -87,14 +87,15 @@ pub(crate) async fn plan_day(
     }
 }
 
-/// Reads the labels of a boltdb-shipper stream from its first intact pending chunk, which stays cached for decoding.
+/// Reads the labels of a boltdb-shipper stream from its first intact chunk. A pending one stays cached for decoding.
 async fn fetch_labels(context: &Context, cache: &Arc<ChunkCache>, stream: &ListedStream) -> Result<Option<Labels>> {
-    for part in &stream.pending {
-        let read = ChunkRead { chunk: part.chunk, keep: true };
+    let pending = stream.pending.iter().map(|part| ChunkRead { chunk: part.chunk, keep: true });
+    let in_doubt = stream.in_doubt.iter().map(|part| ChunkRead { chunk: part.chunk, keep: false });
+    for read in Vec::from_iter(pending.chain(in_doubt)) {
         let Some((_, fetched)) = cache.get(&stream.tenant, &[read]).await?.pop() else { continue };
         match blocking(move || fetched.bytes().map(|object| chunk_labels(&object))).await?? {
             Ok(labels) => return Ok(Some(labels)),
-            Err(error) => context.report_damaged_chunk(&stream.tenant, &part.chunk, error),
+            Err(error) => context.report_damaged_chunk(&stream.tenant, &read.chunk, error),
         }
     }
     Ok(None)

@@ -54,8 +54,8 @@ pub struct ChunkCounts {
     pub imported_before: u64,
     /// Skipped, because Loki's retention has expired them.
     pub expired: u64,
-    /// Chunks with requested lines that Loki keeps, and that Skald's retention hides or removes. Such a chunk may be
-    /// pending or imported before as well.
+    /// Chunks with requested lines that Loki keeps, and that Skald's retention hides or removes whatever their
+    /// metadata. Such a chunk may be pending or imported before as well.
     pub past_skald_retention: u64,
     /// Skipped, because they are outside the requested time.
     pub out_of_range: u64,
@@ -74,6 +74,8 @@ pub struct LineCounts {
     pub deleted: u64,
     /// Those of `deleted` that only one of Loki 3.7 and 4.0 would delete. The other version still shows them.
     pub deleted_by_one_version: u64,
+    /// Those of `written` and `present` that Skald's retention hides. Rules on metadata show only here.
+    pub past_skald_retention: u64,
 }
 
 /// Report on one tenant's day.
@@ -134,5 +136,6 @@ impl AddAssign for LineCounts {
         self.present += other.present;
         self.deleted += other.deleted;
         self.deleted_by_one_version += other.deleted_by_one_version;
+        self.past_skald_retention += other.past_skald_retention;
     }
 }

@@ -94,6 +94,27 @@ async fn only_lines_that_loki_keeps_and_skald_would_not_fail_the_run() {
 }
 
 #[tokio::test]
+async fn lines_that_a_rule_on_their_level_hides_fail_every_run() {
+    let (folder, _) = folders();
+    let mut bucket = Bucket::new(Format::v13(Store::Filesystem));
+    let lines = ["debug", "info"].map(|level| Entry::new(DAY, level).with("detected_level", level));
+    bucket.chunk("shop", &[("app", "a")], &lines);
+    bucket.index(true);
+    bucket.write_to(&folder.path().join("loki/chunks"));
+    for (level, code) in [("debug", 1), ("debug", 1), ("trace", 0)] {
+        let rules = format!("retention_stream: [{{selector: '{{detected_level=\"{level}\"}}', period: 7d}}]");
+        let storage = "storage_config: {filesystem: {directory: skald}}";
+        let skald = format!("compactor: {{retention_enabled: true}}\nlimits_config: {{{rules}}}\n{storage}");
+        fs::write(folder.path().join("skald.yaml"), skald).unwrap();
+        let mut command =
+            command(&["import", "loki", "--expand-env", "--config.file=skald.yaml", "--config=loki.yaml"]);
+        command.current_dir(&folder).env("LOKI_HOME", "loki");
+        let run = finish(command, b"").await;
+        assert_eq!((run.code, run.stderr.contains("1 of them (tenants: shop)")), (Some(code), code == 1), "{run:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_notice_is_printed_and_the_import_continues() {
     let (folder, _) = folders();
     import(&folder, &[]).await;

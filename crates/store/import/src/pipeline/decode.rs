@@ -1,10 +1,10 @@
 //! Turns the chunks of a slice into sorted rows without duplicates and deleted lines. All functions block.
 
-use std::sync::Arc;
+use std::{collections::HashMap, sync::Arc};
 
 use skald_loki_bucket::FormatError;
-use skald_model::Rows;
-use skald_retention::Keep;
+use skald_model::{Labels, Rows, Timestamp};
+use skald_retention::{Keep, Visible};
 use skald_segment::sort_rows;
 
 use super::{batches::Batches, deletes::Deletes, fetch::Chunks};
@@ -24,7 +24,10 @@ pub(super) struct Decoded {
     pub(super) rows: Vec<Rows>,
     /// The parts that were read, with their exact sizes. Damaged ones are missing.
     pub(super) parts: Vec<ChunkPart>,
-    /// The lines that were dropped so far.
+    /// The parts for the journal. They leave out the lines that Skald is about to remove, so the next run counts these
+    /// again, or imports them again if the period has been raised.
+    pub(super) lasting: Vec<ChunkPart>,
+    /// The lines that were dropped so far, and the hidden ones.
     pub(super) counts: LineCounts,
     /// The plan's estimate of the slice, for progress.
     pub(super) planned_bytes: u64,
@@ -57,7 +60,7 @@ impl Decoder {
             planned_bytes += part.bytes;
             let Some(fetched) = chunks.get(&part.chunk) else { continue };
             match batches.add(&fetched.bytes()?, labels, part) {
-                Ok(Some(part)) => parts.push(part),
+                Ok(Some(part)) => parts.push((labels, part)),
                 Ok(None) => match halves.take() {
                     Some(halves) => return Ok(Outcome::Divided(halves)),
                     None => {
@@ -68,12 +71,20 @@ impl Decoder {
                 Err(error) => self.context.report_damaged_chunk(tenant, &part.chunk, error),
             }
         }
-        let (rows, counts) = self.sort_and_filter(&slice.target, batches.finish())?;
+        let (rows, mut counts) = self.sort_and_filter(&slice.target, batches.finish())?;
+        let now = self.context.settings.started_at;
+        let visible = Visible::new(slice.target.retention.clone(), now, Vec::new());
+        let kept_since = count_expired(&visible, &rows, &mut counts);
+        let lasting = parts.iter().filter_map(|(labels, part)| {
+            let since = kept_since.get(*labels).copied().unwrap_or(Timestamp::MIN);
+            part.clip((since.max(slice.keep.since(now)), Timestamp::MAX))
+        });
         Ok(Outcome::Decoded(Decoded {
             target: slice.target.clone(),
             keep: slice.keep,
             rows,
-            parts,
+            lasting: lasting.collect(),
+            parts: parts.into_iter().map(|(_, part)| part).collect(),
             counts,
             planned_bytes,
         }))
@@ -89,4 +100,20 @@ impl Decoder {
         self.deletes = Some((target.clone(), deletes));
         Ok((rows, LineCounts { duplicates: sorted.duplicates(), ..counts }))
     }
+}
+
+/// Counts the rows that have expired. For each stream with such rows, returns the time from which it has none.
+fn count_expired(visible: &Visible, batches: &[Rows], counts: &mut LineCounts) -> HashMap<Labels, Timestamp> {
+    let mut kept_since = HashMap::new();
+    for rows in batches.iter().filter(|rows| !visible.shows_rows(rows)) {
+        let expired = visible.expired(rows);
+        counts.past_skald_retention += expired.iter().filter(|is_expired| **is_expired).count() as u64;
+        for (labels, mut range) in rows.streams() {
+            // A stream's rows are sorted by time, across batches too.
+            if let Some(last) = range.rfind(|&row| expired[row]) {
+                kept_since.insert(labels.clone(), Timestamp(rows.timestamps[last]).next());
+            }
+        }
+    }
+    kept_since
 }

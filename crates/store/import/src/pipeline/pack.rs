@@ -7,7 +7,7 @@ use std::{
 
 use bytes::Bytes;
 use skald_catalog::{Entry, KeepClass};
-use skald_model::{CommitVector, LogPosition, Rows, TenantId, Timestamp};
+use skald_model::{CommitVector, LogPosition, Rows, TenantId};
 use skald_retention::Keep;
 use skald_segment::{Arrivals, Level, ObjectWriter, SectionEntry, SectionKey, WriterOptions};
 
@@ -60,7 +60,7 @@ impl OpenPack {
     }
 
     pub(super) fn push(&mut self, decoded: Decoded) -> Result<()> {
-        let Decoded { target, keep, rows, parts, mut counts, .. } = decoded;
+        let Decoded { target, keep, rows, parts, lasting, mut counts, .. } = decoded;
         let tenant = target.key.tenant.clone();
         if rows.iter().flat_map(Rows::streams).any(|(labels, _)| target.retention.possible(labels).len() > 1) {
             self.pack.mixed.insert((target.key.clone(), keep));
@@ -77,9 +77,6 @@ impl OpenPack {
         self.input_bytes += parts.iter().map(|part| part.bytes).sum::<u64>();
         self.parts += parts.len();
         *self.pack.counts.entry(tenant.clone()).or_default() += counts;
-        // Skald is about to remove the older lines. If its period is raised afterwards, the next run must read them again.
-        let kept = (keep.since(self.context.settings.started_at), Timestamp::MAX);
-        let lasting: Vec<_> = parts.iter().filter_map(|part| part.clip(kept)).collect();
         if !lasting.is_empty() {
             self.pack.record.entry(tenant).or_default().extend(lasting);
         }

@@ -43,10 +43,12 @@ pub(super) struct ListedStream {
     pub(super) index: Amount,
     /// The skipped chunks.
     pub(super) chunk_counts: ChunkCounts,
-    /// The time range of each chunk within the day and the requested time, whether or not it is imported.
-    pub(super) requested: Vec<TimeRange>,
+    /// The part of each chunk within the day and the requested time, whether or not it is imported.
+    pub(super) requested: Vec<ChunkPart>,
     /// The missing parts, ordered by chunk. Retention is not yet applied.
     pub(super) pending: Vec<ChunkPart>,
+    /// Those of `requested` that only Loki may keep, depending on the labels. Set only if the labels are unknown.
+    pub(super) in_doubt: Vec<ChunkPart>,
 }
 
 pub(super) struct Join {
@@ -87,8 +89,13 @@ impl Join {
         while unlabelled.len() < UNLABELLED_MAX
             && let Some(group) = self.by_fingerprint.next_group()?
         {
-            for stream in self.streams_of(&group)? {
-                if stream.labels.is_none() && !stream.pending.is_empty() {
+            for mut stream in self.streams_of(&group)? {
+                if stream.labels.is_none() {
+                    let [own, _, of_loki] = self.retention(&stream.tenant)?;
+                    let times = self.only_in_loki(&stream.tenant, own.shortest(), of_loki.longest());
+                    stream.in_doubt = stream.requested.iter().filter_map(|part| part.clip(times)).collect();
+                }
+                if stream.labels.is_none() && !(stream.pending.is_empty() && stream.in_doubt.is_empty()) {
                     unlabelled.push(stream);
                 } else {
                     self.add(stream)?;
@@ -160,18 +167,18 @@ impl Join {
                 chunk_counts.out_of_range += 1;
                 continue;
             };
-            requested.push(times);
+            requested.extend(whole.clip(times));
             let imported = TimeSet::union(imported.get(&whole.chunk).into_iter().flatten().copied());
             let missing = TimeSet::union([times]).without(&imported);
             chunk_counts.imported_before += u64::from(missing.is_empty());
             pending.extend(missing.ranges().iter().filter_map(|&times| whole.clip(times)));
         }
-        ListedStream { tenant: tenant.clone(), labels, index, chunk_counts, requested, pending }
+        ListedStream { tenant: tenant.clone(), labels, index, chunk_counts, requested, pending, in_doubt: Vec::new() }
     }
 
     /// Applies selector and retention to a stream, counts it, and sorts it in if parts remain.
     fn add(&mut self, stream: ListedStream) -> Result<()> {
-        let ListedStream { tenant, labels, index, mut chunk_counts, requested, pending } = stream;
+        let ListedStream { tenant, labels, index, mut chunk_counts, requested, pending, .. } = stream;
         if let Some(labels) = labels {
             if !self.context.settings.selector.iter().all(|matcher| matcher.matches(&labels)) {
                 return Ok(());
@@ -183,10 +190,9 @@ impl Join {
             // Lines that a recent change of Skald's retention only hides are imported, since the change may be undone.
             // They are counted all the same: unless it is undone, Skald removes them within a day.
             let retained = (for_removal.of(&labels).min(loki_keep).since(now), Timestamp::MAX);
-            let cutoff = self.content.root().hidden_before(&tenant).unwrap_or(Timestamp::MIN);
-            let only_in_loki = (loki_keep.since(now), keep.since(now).max(cutoff));
+            let only_in_loki = self.only_in_loki(&tenant, keep, loki_keep);
             chunk_counts.past_skald_retention =
-                requested.iter().filter(|&&times| intersect(times, only_in_loki).is_some()).count() as u64;
+                requested.iter().filter_map(|part| part.clip(only_in_loki)).count() as u64;
             let mut parts = Vec::new();
             for of_chunk in pending.chunk_by(|a, b| a.chunk == b.chunk) {
                 let before = parts.len();
@@ -205,6 +211,12 @@ impl Join {
         plan.index += index;
         plan.chunk_counts += chunk_counts;
         Ok(())
+    }
+
+    /// The times that Loki keeps and Skald does not, under these periods.
+    fn only_in_loki(&self, tenant: &TenantId, keep: Keep, loki_keep: Keep) -> TimeRange {
+        let (now, cutoff) = (self.context.settings.started_at, self.content.root().hidden_before(tenant));
+        (loki_keep.since(now), keep.since(now).max(cutoff.unwrap_or(Timestamp::MIN)))
     }
 
     fn retention(&mut self, tenant: &TenantId) -> Result<[Retention; 3]> {

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use rand::{RngExt, SeedableRng, rngs::SmallRng, seq::IndexedRandom};
 use skald_blob::BlobStore;
 use skald_catalog::{Change, DeleteChange, DeleteRequest, MergePolicy, plan_merges};
 use skald_import::{Amount, Budgets, ImportError, Share};
 use skald_limits::{Limits, LimitsTable, Period, StreamRetention};
-use skald_loki_writer::{DAY_NS, Entry, sqlite_deletes};
+use skald_loki_writer::{DAY_NS, Entry, Format, Store, sqlite_deletes};
 use skald_model::{Labels, TenantId, Timestamp};
 use skald_retention::{Configured, RetentionRecord};
 use skald_runtime::Clock;
@@ -177,13 +178,22 @@ async fn a_line_that_either_version_of_loki_deletes_stays_out() {
 
 /// A world with a chunk on each of the last ten days.
 async fn ten_days() -> World {
-    let mut world = World::new();
+    ten_days_in(Format::v13(Store::S3)).await
+}
+
+async fn ten_days_in(format: Format) -> World {
+    let mut world = World::with_format(format);
     for day in 0..10 {
         world.chunk("acme", A, &entries(DAY + day * DAY_NS, HOUR, 2));
     }
     world.flush(true).await;
     world.destination.retention_enabled = true;
     world
+}
+
+/// A format with TSDB, and one with boltdb-shipper, whose index has no labels.
+fn both_indexes() -> [Format; 2] {
+    [Format::v13(Store::S3), Format { tsdb_version: None, ..Format::v13(Store::S3) }]
 }
 
 fn period(days: u64) -> LimitsTable {
@@ -193,8 +203,11 @@ fn period(days: u64) -> LimitsTable {
 #[tokio::test]
 async fn chunks_that_only_loki_keeps_are_counted_in_every_run() {
     for (of_skald, of_loki) in [0, 3, 6].into_iter().flat_map(|skald| [0, 3, 6].map(|loki| (skald, loki))) {
-        for (requested, is_settled) in [(10_u64, true), (10, false), (3, true), (4, false)] {
-            let mut world = ten_days().await;
+        let ranges = [(10_u64, true), (10, false), (3, true), (4, false)];
+        for ((requested, is_settled), format) in
+            ranges.into_iter().flat_map(|range| both_indexes().map(|it| (range, it)))
+        {
+            let mut world = ten_days_in(format).await;
             (world.destination.limits, world.loki_retention) = (period(of_skald), Some(period(of_loki)));
             if is_settled {
                 world.destination.retention_record = RetentionRecord::settled(&Configured::new(&period(of_skald), 0));
@@ -226,11 +239,77 @@ async fn lines_that_skald_was_about_to_remove_are_read_again_once_its_period_is_
 
 #[tokio::test]
 async fn chunks_before_the_cutoff_of_a_size_are_counted() {
-    let world = ten_days().await;
-    world.import().await;
-    let cutoffs = Some([(TenantId::new("acme").unwrap(), Timestamp(DAY + 3 * DAY_NS))].into());
-    world.skald.commit(Change { cutoffs, ..Change::default() }).await;
-    assert_eq!(world.import().await.chunks.past_skald_retention, 3);
+    for format in both_indexes() {
+        let world = ten_days_in(format).await;
+        world.import().await;
+        let cutoffs = Some([(TenantId::new("acme").unwrap(), Timestamp(DAY + 3 * DAY_NS))].into());
+        world.skald.commit(Change { cutoffs, ..Change::default() }).await;
+        assert_eq!(world.import().await.chunks.past_skald_retention, 3);
+    }
+}
+
+#[tokio::test]
+async fn a_period_that_is_set_after_an_import_is_counted_by_the_labels() {
+    for format in both_indexes() {
+        let mut world = ten_days_in(format).await;
+        world.import().await;
+        assert_eq!(world.import().await.requests.chunk_reads, 0, "without retention, no run needs labels");
+        for (app, chunks) in [("a", 6), ("b", 0)] {
+            world.destination.limits = rule(&format!(r#"{{app="{app}"}}"#), 4);
+            assert_eq!(world.import().await.chunks.past_skald_retention, chunks, "{app}");
+        }
+    }
+}
+
+fn rule(selector: &str, days: u64) -> LimitsTable {
+    let rule = StreamRetention { selector: selector.to_owned(), priority: 1, period: Period::days(days) };
+    LimitsTable::new(Limits { retention_stream: vec![rule], ..Limits::default() })
+}
+
+#[tokio::test]
+async fn lines_that_a_rule_on_metadata_hides_are_counted_in_every_run() {
+    const LEVELS: [&str; 3] = ["debug", "info", "error"];
+    for (seed, format) in (0..8).flat_map(|seed| both_indexes().map(|format| (seed, format))) {
+        let (mut world, mut rng) = (World::with_format(format), SmallRng::seed_from_u64(seed));
+        // Seed 0 has no debug line.
+        let levels = &LEVELS[usize::from(seed == 0)..];
+        for (labels, start) in [A, B].into_iter().flat_map(|labels| (0..8).map(move |n| (labels, DAY + n * 29 * HOUR)))
+        {
+            let with_level = |entry: Entry| entry.with("detected_level", levels.choose(&mut rng).unwrap());
+            let lines = Vec::from_iter(entries(start, 7 * HOUR, 4).into_iter().map(with_level));
+            for replica in [&lines[..], &lines[1..]] {
+                world.chunk("acme", labels, replica);
+            }
+        }
+        world.loki.delete("acme", r#"{app="a"} |= "n=2""#, 0, NOW / MS);
+        world.flush(true).await;
+        let (of_skald, of_loki) = (rng.random_range(1..5), rng.random_range(3..11));
+        world.settings.budgets = if rng.random() { TINY } else { Budgets::default() };
+        world.destination.retention_enabled = true;
+        world.destination.limits = rule(r#"{app="a", detected_level="debug"}"#, of_skald);
+        world.destination.retention_record = RetentionRecord::settled(&Configured::new(&world.destination.limits, 0));
+        world.loki_retention = Some(period(of_loki));
+
+        let only_in_loki = NOW - of_loki as i64 * DAY_NS..NOW - of_skald as i64 * DAY_NS;
+        let hidden = world.expected.iter().filter(|(_, labels, entry)| {
+            let is_debug = *entry == Entry::new(entry.timestamp, entry.line.clone()).with("detected_level", "debug");
+            let is_served = only_in_loki.contains(&entry.timestamp) && !entry.line.starts_with(b"n=2");
+            labels.get("app") == Some("a") && is_debug && is_served
+        });
+        let hidden = hidden.count() as u64;
+        for run in 0..3 {
+            let outcome = world.import().await;
+            let found = (outcome.lines.past_skald_retention, outcome.chunks.past_skald_retention);
+            assert_eq!(found, (hidden, 0), "seed {seed}, run {run}");
+            assert_eq!(outcome.lines.written > 0, run == 0, "seed {seed}, run {run}");
+            assert!(run == 0 || hidden > 0 || outcome.lines.present == 0, "seed {seed}: nothing is read again");
+        }
+        world.destination.limits = period(0);
+        for is_read_again in [hidden > 0, false] {
+            let lines = world.import().await.lines;
+            assert_eq!((lines.past_skald_retention, lines.present > 0), (0, is_read_again), "seed {seed}");
+        }
+    }
 }
 
 #[tokio::test]

@@ -73,7 +73,7 @@ impl Report {
         self.totals.iter_mut().zip(amounts).for_each(|(total, amount)| *total += amount);
         self.chunks += report.chunk_counts;
         self.lines += report.line_counts;
-        if report.chunk_counts.past_skald_retention > 0 {
+        if report.chunk_counts.past_skald_retention > 0 || report.line_counts.past_skald_retention > 0 {
             self.shortened.insert(report.tenant.clone());
         }
         let times = [report.day, report.day + 1].map(|day| Timestamp::from_millis(day * DAY_MS)).into();
@@ -118,10 +118,15 @@ impl Report {
             if self.shortened.len() > TENANTS_NAMED_MAX {
                 names.push(format!("and {} more", self.shortened.len() - TENANTS_NAMED_MAX));
             }
+            // The count of chunks lacks those of which only the metadata of the lines can tell.
+            let amount = match (self.chunks.past_skald_retention, self.lines.past_skald_retention) {
+                (chunks, 0) => format!("in {chunks} chunks"),
+                (0, lines) => format!("{lines} of them"),
+                (chunks, lines) => format!("in {chunks} chunks or more, and hides {lines} of the lines read"),
+            };
             failures.push(format!(
-                "Skald's retention leaves out lines that Loki still serves, in {} chunks (tenants: {}). Raise Skald's \
+                "Skald's retention leaves out lines that Loki still serves, {amount} (tenants: {}). Raise Skald's \
                  retention and import again with --recheck, or exclude those lines with --from, --tenants or --selector",
-                self.chunks.past_skald_retention,
                 names.join(", ")
             ));
         }
@@ -132,7 +137,7 @@ impl Report {
     }
 
     fn outcome(&self, requests: &Requests) -> String {
-        let LineCounts { written, duplicates, present, deleted, deleted_by_one_version } = self.lines;
+        let LineCounts { written, duplicates, present, deleted, deleted_by_one_version, .. } = self.lines;
         let disputed = match deleted_by_one_version {
             0 => String::new(),
             lines => format!(
@@ -183,7 +188,8 @@ fn json_row(report: &DayReport) -> Value {
     let amount = |Amount { streams, lines, bytes }| json!({"streams": streams, "lines": lines, "bytes": bytes});
     let ChunkCounts { pending, pending_bytes, imported_before, expired, past_skald_retention, out_of_range } =
         report.chunk_counts;
-    let LineCounts { written, duplicates, present, deleted, deleted_by_one_version } = report.line_counts;
+    let LineCounts { written, duplicates, present, deleted, deleted_by_one_version, past_skald_retention: hidden } =
+        report.line_counts;
     json!({
         "day": date(report.day),
         "tenant": report.tenant.as_str(),
@@ -196,7 +202,7 @@ fn json_row(report: &DayReport) -> Value {
         },
         "line_counts": {
             "written": written, "duplicates": duplicates, "present": present, "deleted": deleted,
-            "deleted_by_one_version": deleted_by_one_version,
+            "deleted_by_one_version": deleted_by_one_version, "past_skald_retention": hidden,
         },
     })
 }
