@@ -83,8 +83,9 @@ pub(crate) async fn resolve_for_group(
     }
     let mut stats = Stats::default();
     let subject = format!("values until {} of {text}", whole_times.1);
-    let entry = GroupEntry::new(&engine.cache, request, group, &subject, &inner_times(expr, whole_times));
-    if let Some(GroupResult { warnings, encoded }) = entry.get(&inner_times(expr, own_times), &mut stats).await
+    let entry = GroupEntry::new(&engine.cache, request, group, &subject, inner_times(expr, own_times));
+    if let Some((GroupResult { warnings, encoded }, expired)) = entry.get(&mut stats).await
+        && expired.is_empty()
         && let Some(values) = engine.dispatcher.work_on(encoded.len(), move || Ok(decode_values(&encoded))).await?
     {
         stats.warnings = warnings;

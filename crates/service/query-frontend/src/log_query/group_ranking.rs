@@ -1,9 +1,10 @@
 //! A ranking that Grafana has split into days. The whole range is ranked, and each day returns its own winners.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use skald_logql_engine::LogEntries;
-use skald_model::{Direction, TimeSet};
+use skald_model::{Direction, TimeSet, Timestamp};
 
 use super::{
     cursor::Page,
@@ -15,6 +16,13 @@ use crate::{
     request::{QueryGroup, RangeRequest, RequestContext},
     results_cache::{GroupEntry, GroupResult, ResultsCache},
 };
+
+/// A line of this age may have arrived after the first request of its group.
+const LOADING_TIME_MAX: Duration = Duration::from_mins(10);
+
+const MAY_BE_MIXED: &str = "the days of the range could not share one ranking while its lines were arriving, so the result may \
+                            have too many or too few lines; name the panel's queries do-not-chunk, or give the query \
+                            frontends a common results cache";
 
 /// Returns those winners of the ranking of `group` that lie within the range of `query`.
 pub(crate) async fn read_group_ranking(
@@ -59,9 +67,9 @@ async fn whole_ranking(
     let limit = query.range.limit.max(ranked_lines_max(&request.limits));
     let whole = RangeRequest { limit, ..group.whole(&query.range) };
     let subject = format!("{:?} {}", (&query.stage, whole.direction, whole.interval_ns, limit), whole.query);
-    let entry = GroupEntry::new(cache, request, group, &subject, &TimeSet::from(whole.times()));
-    if let Some(GroupResult { warnings, encoded }) = entry.get(&TimeSet::from(query.range.times()), stats).await
-        && let Some(lines) = cache.dispatcher.work(move || Ok(LogEntries::decode(&encoded))).await?
+    let entry = GroupEntry::new(cache, request, group, &subject, TimeSet::from(query.range.times()));
+    if let Some((GroupResult { warnings, encoded }, expired)) = entry.get(stats).await
+        && let Some(lines) = cache.dispatcher.work(move || Ok(decode_unless_expired(&encoded, &expired))).await?
     {
         request.memory.charge(lines.bytes())?;
         stats.warnings = warnings;
@@ -74,8 +82,18 @@ async fn whole_ranking(
     page.stats.merge(stats);
     *stats = page.stats;
     let lines = page.parts.pop().ok_or_else(unexpected_outcome)?;
+    // New lines change a ranking only if one of them wins. Arrival numbers are times.
+    let recent = Timestamp(cache.clock.now_ns()).earlier_by(LOADING_TIME_MAX).0.max(0) as u64;
+    if !group.is_first && lines.iter().any(|line| line.arrival() >= recent) {
+        stats.warnings.push(MAY_BE_MIXED.to_owned());
+    }
     let Some(before) = before else { return Ok(lines) };
     let (encoded, lines) = cache.dispatcher.work(move || Ok((lines.encode().into(), lines))).await?;
     entry.put(before, GroupResult { warnings: stats.warnings.clone(), encoded }, stats).await?;
     Ok(lines)
+}
+
+/// Returns the winners, unless one of them lies at the `expired` times. CPU-bound.
+fn decode_unless_expired(encoded: &Bytes, expired: &TimeSet) -> Option<LogEntries> {
+    LogEntries::decode(encoded).filter(|lines| !lines.iter().any(|line| expired.has(line.timestamp())))
 }

@@ -28,7 +28,7 @@ pub(crate) struct QueryGroup {
     /// The whole range, within `max_query_lookback`.
     pub(crate) start_ns: i64,
     pub(crate) end_ns: i64,
-    /// Whether Grafana sends this request before the others.
+    /// True for the request that Grafana sends before the others.
     pub(crate) is_first: bool,
 }
 

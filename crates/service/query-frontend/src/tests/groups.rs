@@ -1,11 +1,10 @@
 //! Rankings and inner queries of a range that Grafana splits into days.
 
-use std::sync::atomic::AtomicI64;
-
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
+use skald_server::AllTenants;
 
-use super::{picks::querier, *};
+use super::{picks::with_arrived, *};
 
 const DAY: i64 = 24 * HOUR;
 const MILLISECOND: i64 = 1_000_000;
@@ -15,25 +14,35 @@ const TOP: &str = "{app=`x`} | logfmt | top 7 by took";
 /// The values of `ms` that occur in the lines of `p1`, of which each day has only some.
 const INNER: &str = "{app=`x`} | logfmt | ms in ({app=`x`} |= `path=p1` | logfmt)";
 
-/// A world in which the rows of the hour that begins at `changed_ns` differ from those at any other value of it.
-fn world(limits: Limits, changed_ns: Arc<AtomicI64>) -> World {
-    World::new(limits, move |task| match task {
-        Task::Metric(task) => Ok(instants::evaluate(task).0),
-        Task::Leaf(leaf) => Ok(instants::evaluate(leaf.metric.as_ref().unwrap()).0),
-        Task::Freshness(task) => {
-            let hours = (task.from_ns.div_euclid(HOUR)..=task.to_ns.div_euclid(HOUR)).map(|hour| hour * HOUR);
-            let stamps = hours.map(|from_ns| pb::Stamp {
-                from_ns,
-                to_ns: from_ns + HOUR,
-                fingerprint: from_ns as u64 + u64::from(from_ns == changed_ns.load(Ordering::Relaxed)),
-                is_sum: false,
-                has_arrivals: Some(false),
-            });
-            let stamps = Some(pb::Stamps { stamps: stamps.collect() });
-            Ok(Outcome::Freshness(pb::FreshnessOutcome { stamps, ..Default::default() }))
+/// The number of a line, if any, and its arrival, if it has arrived. The other lines have arrived long ago.
+type LateLine = Arc<parking_lot::Mutex<(Option<usize>, Option<i64>)>>;
+
+fn world(limits: Limits, late: LateLine) -> World {
+    World::new(limits, move |task| {
+        let (late, arrival_ns) = *late.lock();
+        match task {
+            Task::Metric(task) => Ok(instants::evaluate(task).0),
+            Task::Leaf(leaf) => Ok(instants::evaluate(leaf.metric.as_ref().unwrap()).0),
+            Task::Freshness(task) => {
+                let hours = (task.from_ns.div_euclid(HOUR)..=task.to_ns.div_euclid(HOUR)).map(|hour| hour * HOUR);
+                let stamps = hours.map(|from_ns| pb::Stamp {
+                    from_ns,
+                    to_ns: from_ns + HOUR,
+                    fingerprint: from_ns as u64 + u64::from(arrival_ns.is_some()),
+                    is_sum: false,
+                    has_arrivals: Some(false),
+                });
+                let stamps = Some(pb::Stamps { stamps: stamps.collect() });
+                Ok(Outcome::Freshness(pb::FreshnessOutcome { stamps, ..Default::default() }))
+            }
+            _ => with_arrived(task, |n| if Some(n) == late { arrival_ns.map(|ns| ns as u64) } else { Some(n as u64) }),
         }
-        _ => querier(task),
     })
+}
+
+/// Changes the read state that all tasks report.
+fn change_state(world: &World, change: impl Fn(&mut pb::Basis)) {
+    world.scheduler.bases.lock().iter_mut().flatten().for_each(change);
 }
 
 /// One request of Grafana.
@@ -45,6 +54,8 @@ struct Ask<'a> {
     limit: usize,
     direction: &'a str,
     headers: &'a [(&'a str, &'a str)],
+    /// True if the tenant was `*`, which the server has replaced.
+    is_for_all_tenants: bool,
 }
 
 #[derive(Debug)]
@@ -59,7 +70,7 @@ impl<'a> Ask<'a> {
     /// The request for a `day` of the last two, of which 0 is the newest.
     fn day(query: &'a str, day: i64) -> Self {
         let (range, group) = ((NOW - (day + 1) * DAY, NOW - day * DAY), Some((NOW - 2 * DAY, NOW)));
-        Self { query, range, group, limit: 1000, direction: "backward", headers: &[] }
+        Self { query, range, group, limit: 1000, direction: "backward", headers: &[], is_for_all_tenants: false }
     }
 
     async fn of(self, world: &World) -> Answer {
@@ -70,6 +81,9 @@ impl<'a> Ask<'a> {
         if let Some((from_ns, to_ns)) = self.group {
             request = request.header("x-loki-query-group-from", from_ns / MILLISECOND);
             request = request.header("x-loki-query-group-to", to_ns / MILLISECOND);
+        }
+        if self.is_for_all_tenants {
+            request = request.extension(AllTenants);
         }
         let mut request = request.header("x-scope-orgid", "t").body(Body::empty()).unwrap();
         for (name, value) in self.headers {
@@ -122,6 +136,55 @@ async fn the_parts_of_a_ranking_have_each_winner_once_and_rank_once() {
 }
 
 #[tokio::test]
+async fn a_late_line_changes_no_shared_ranking_and_warns_if_it_wins_in_another() {
+    let mut mixed = 0;
+    for ranking in ["top 60 by took", "last 1 per hit", "first 1 per hit, pod", "first 90"] {
+        let query = &format!("{{app=`x`}} | logfmt | {ranking}");
+        for (direction, days) in [("backward", [0, 1]), ("forward", [1, 0])] {
+            let [first, second] = days.map(|day| Ask { direction, ..Ask::day(query, day) });
+            let whole = Ask { range: (NOW - 2 * DAY, NOW), group: None, ..first };
+            for n in [0, 1, 13, 81, 159, 161, 238, 239] {
+                let late = LateLine::new((Some(n), None).into());
+                let [frontend, other] = [(); 2].map(|()| world(Limits::default(), late.clone()));
+                let before = whole.of(&frontend).await.values;
+                let of_first = first.of(&frontend).await.values;
+                let joined = |answer: &Answer| {
+                    let mut lines = [&of_first[..], &answer.values[..]].concat();
+                    lines.sort();
+                    lines
+                };
+                late.lock().1 = Some(NOW - SECOND);
+                let case = format!("{ranking} {direction} {n}");
+
+                let shared = second.of(&frontend).await;
+                assert_eq!(
+                    (joined(&shared), shared.has_ranked(), &*shared.warnings),
+                    (before.clone(), false, "null"),
+                    "{case}"
+                );
+
+                let after = whole.of(&frontend).await.values;
+                let unshared = second.of(&other).await;
+                assert_eq!(unshared.warnings.contains("could not share one ranking"), after != before, "{case}");
+                assert!(after != before || joined(&unshared) == before, "{case}");
+                assert_eq!(second.of(&other).await.warnings, unshared.warnings, "{case}");
+                mixed += usize::from(joined(&unshared) != before && joined(&unshared) != after);
+
+                let mut refreshed = Vec::new();
+                for ask in [first, second] {
+                    let answer = ask.of(&other).await;
+                    assert_eq!(answer.warnings, "null", "{case}");
+                    refreshed.extend(answer.values);
+                }
+                refreshed.sort();
+                assert_eq!(refreshed, after, "{case}");
+            }
+        }
+    }
+    assert!(mixed > 0);
+}
+
+#[tokio::test]
 async fn a_ranking_beyond_the_limit_warns_before_grafana_stops() {
     let world = world(Limits::default(), Arc::default());
     let ask = Ask::day("{app=`x`} | last 100", 0);
@@ -162,11 +225,15 @@ async fn a_later_day_ranks_again_if_anything_of_its_result_may_differ() {
     let with = |headers| Ask { headers, ..later };
     for (change, ask, ranks_again) in [
         ("", later, false),
-        ("a line of the first day", later, false),
         ("59 seconds", later, false),
         ("61 seconds", later, true),
-        ("a line of this day", later, true),
         ("a delete request", later, true),
+        ("a retention rule", later, true),
+        ("an hour without lines expires", later, false),
+        ("the winners of this day expire", later, true),
+        ("a refresh that cannot be stored", later, true),
+        ("a refresh without ingesters", later, true),
+        ("", Ask { is_for_all_tenants: true, ..later }, true),
         ("", Ask::day(TOP, 0), true),
         ("", Ask { group: Some((NOW - 3 * DAY, NOW)), ..later }, true),
         ("", Ask { query: "{app=`x`} | logfmt | top 8 by took", ..later }, true),
@@ -174,18 +241,28 @@ async fn a_later_day_ranks_again_if_anything_of_its_result_may_differ() {
         ("", with(&[("cache-control", "no-cache")]), true),
         ("", with(&[("x-loki-query-limits", r#"{"maxQueryLookback":"100d"}"#)]), true),
     ] {
-        let changed_ns = Arc::new(AtomicI64::new(0));
-        let world = world(Limits::default(), changed_ns.clone());
+        let world = world(Limits::default(), Arc::default());
+        change_state(&world, |state| state.horizons_ns = vec![NOW - 2 * DAY]);
         assert!(Ask::day(TOP, 0).of(&world).await.has_ranked());
         match change {
-            "a line of the first day" => changed_ns.store(NOW - DAY, Ordering::Relaxed),
-            "a line of this day" => changed_ns.store(NOW - DAY - HOUR, Ordering::Relaxed),
             "59 seconds" => world.now_ns.store(NOW + 59 * SECOND, Ordering::Relaxed),
             "61 seconds" => world.now_ns.store(NOW + 61 * SECOND, Ordering::Relaxed),
             "a delete request" => {
-                for basis in world.scheduler.bases.lock().iter_mut().flatten() {
-                    basis.view = Some(pb::ViewBasis { generation: 1, deletions: 7 });
-                }
+                change_state(&world, |state| state.view = Some(pb::ViewBasis { generation: 1, deletions: 7 }));
+            }
+            "a retention rule" => change_state(&world, |state| state.retention = 7),
+            "an hour without lines expires" => change_state(&world, |state| state.horizons_ns[0] += HOUR),
+            "the winners of this day expire" => change_state(&world, |state| state.horizons_ns[0] += DAY),
+            "a refresh that cannot be stored" => {
+                let state = world.scheduler.bases.lock()[1].take();
+                Ask::day(TOP, 0).of(&world).await;
+                world.scheduler.bases.lock()[1] = state;
+            }
+            "a refresh without ingesters" => {
+                let cause = pb::omission::Cause::IngestersDown.into();
+                world.scheduler.omissions.lock().push(pb::Omission { cause, is_read: true, ..Default::default() });
+                Ask::day(TOP, 0).of(&world).await;
+                world.scheduler.omissions.lock().clear();
             }
             _ => {}
         }

@@ -31,6 +31,11 @@ pub(super) fn querier(task: &Task) -> Result<Outcome, RpcError> {
 }
 
 fn with_arrivals(task: &Task, arrival: impl Fn(usize) -> usize) -> Result<Outcome, RpcError> {
+    with_arrived(task, |n| Some(arrival(n) as u64))
+}
+
+/// Answers from the lines that have an `arrival`.
+pub(super) fn with_arrived(task: &Task, arrival: impl Fn(usize) -> Option<u64>) -> Result<Outcome, RpcError> {
     let (log, pick) = match task.clone() {
         Task::Log(log) => (LogTask::from(log), None),
         Task::Pick(task) => PickTask::try_from(task).map(|task| (task.log, Some(task.pick))).unwrap(),
@@ -42,8 +47,10 @@ fn with_arrivals(task: &Task, arrival: impl Fn(usize) -> usize) -> Result<Outcom
         // The labels of the first stream are a subset of the others'.
         let labels = Labels::from_pairs([("app", "x"), ("pod", ["", "a.(", "b"][n % STREAMS])]);
         let line = format!("{n} hit={} took={:?}", is_hit(n), std::time::Duration::from_millis(took_ms(n) as u64));
-        if demoted::may_match(&expr.matchers, &labels) {
-            rows.push(&labels, Timestamp(time_of(n)), arrival(n) as u64, line.as_bytes(), []);
+        if demoted::may_match(&expr.matchers, &labels)
+            && let Some(arrival) = arrival(n)
+        {
+            rows.push(&labels, Timestamp(time_of(n)), arrival, line.as_bytes(), []);
         }
     }
     let rows = rows.finish();
@@ -51,7 +58,7 @@ fn with_arrivals(task: &Task, arrival: impl Fn(usize) -> usize) -> Result<Outcom
     let params = LogParams { start, end, direction: log.direction, limit: log.limit as usize, interval_ns: 0 };
     let (entries, next_hash) = if let Some(pick) = pick {
         let mut picker = Picker::new(expr, pick, params, end, &Budget::unlimited()).unwrap();
-        (0..rows.len()).step_by(20).for_each(|at| picker.push(&rows.slice(at..at + 20)).unwrap());
+        (0..rows.len()).step_by(20).for_each(|at| picker.push(&rows.slice(at..rows.len().min(at + 20))).unwrap());
         picker.finish().unwrap()
     } else {
         let mut evaluator = LogEvaluator::new(&expr, params).unwrap();

@@ -4,7 +4,7 @@
 //! clocks. Rows that arrive in between do no harm, because they change the validators for good. All other differences
 //! are in the read state that each task reports ([`pb::Basis`]).
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use skald_logql::SEMANTICS_VERSION;
 use skald_model::{TenantId, TimeRange, TimeSet, Timestamp};
@@ -16,7 +16,7 @@ use crate::request::{Purpose, ReadStateSink};
 /// The states of the tasks of one query.
 #[derive(Debug, Default)]
 pub(crate) struct ReadStates {
-    tenants: HashMap<TenantId, Agreement>,
+    tenants: BTreeMap<TenantId, Agreement>,
     /// True if a task has reported no state, or one that differs for all times.
     is_spoiled: bool,
     /// The times at which a result may lack an unacknowledged row that a sum includes.
@@ -57,17 +57,20 @@ impl ReadStateSink for ReadStates {
 impl ReadStates {
     /// Returns whether results that read only `times` may be stored under the validators.
     pub(crate) fn agree_on(&self, (from, to): TimeRange) -> bool {
-        let mut horizons = self.tenants.values().flat_map(|agreement| &agreement.horizons_ns);
-        !self.is_spoiled && horizons.all(|&(earliest, latest)| latest <= from.0 || earliest >= to.0)
+        !self.is_spoiled && self.horizons_ns().all(|(earliest, latest)| latest <= from.0 || earliest >= to.0)
     }
 
-    /// Returns a hash of the pending delete requests of all tenants, if the tasks agree on their state.
-    pub(crate) fn deletions(&self) -> Option<u64> {
+    /// Returns the earliest and the latest value of each horizon, by tenant.
+    pub(crate) fn horizons_ns(&self) -> impl Iterator<Item = (i64, i64)> {
+        self.tenants.values().flat_map(|agreement| &agreement.horizons_ns).copied()
+    }
+
+    /// Returns a hash of the retention rules, cutoffs and pending delete requests of all tenants, if the tasks agree on them.
+    pub(crate) fn hiding(&self) -> Option<u64> {
         if self.is_spoiled {
             return None;
         }
-        let mut all = Vec::from_iter(self.tenants.iter().map(|(tenant, it)| (tenant.as_str(), it.deletions)));
-        all.sort_unstable();
+        let all = Vec::from_iter(self.tenants.iter().map(|(tenant, it)| (tenant.as_str(), it.retention, it.deletions)));
         Some(xxh3_64(format!("{all:?}").as_bytes()))
     }
 }
