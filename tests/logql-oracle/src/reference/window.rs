@@ -28,7 +28,7 @@ pub(super) struct Sample {
     value: f64,
     /// An error that fails the query.
     pub(super) error: Option<&'static str>,
-    /// Whether it has an error that a filter asks for.
+    /// True if the sample has an error that a filter asks for.
     is_asked: bool,
 }
 

@@ -77,7 +77,7 @@ pub(super) struct RangeState {
     kind: SampleKind,
     /// Whether rows with errors produce samples instead of failing the query.
     keeps_errors: bool,
-    /// Whether series have `__error_details__` only beside an error, because the grouping as written lacks that label.
+    /// True if series have `__error_details__` only beside an error, because the grouping as written lacks that label.
     hides_lone_details: bool,
     /// Whether each sample needs the hash of all labels of its stream. See [`Position`](crate::metric::Position).
     orders_samples: bool,

@@ -68,7 +68,7 @@ impl Store {
         Some((LOCATION_KEYS.iter().find_map(named)?, self.prefix.as_str()))
     }
 
-    /// Whether the file has a key that only the newer clients read.
+    /// Returns whether the file has a key that only the newer clients read.
     fn has_thanos_keys(&self) -> bool {
         let has_own_key = self.block.keys().any(|key| key != "chunks_directory");
         has_own_key || (!self.block.is_empty() && !self.prefix.is_empty())
