@@ -15,6 +15,7 @@ pub(crate) const ON_DEMAND: &[&str] = &[
     "api/transports.js",
     "charts/metric.js",
     "charts/plot.js",
+    "lines/download.js",
     "lines/live.js",
     "lines/surround.js",
     "views/patterns.js",

@@ -7,7 +7,7 @@ import { el, show } from './dom.js';
  *
  * @param {HTMLElement} button
  * @param {string} label name of the panel for screen readers
- * @param {(close: () => void) => import('./dom.js').Child[]} build
+ * @param {(close: () => void) => import('./dom.js').Child[] | Promise<import('./dom.js').Child[]>} build
  * @param {HTMLElement} [anchor] the element below which it opens, for a button in a menu
  */
 export function popup(button, label, build, anchor = button) {
@@ -24,11 +24,11 @@ export function popup(button, label, build, anchor = button) {
   button.addEventListener('pointerdown', () => {
     wasOpenAtPress = panel.matches(':popover-open');
   });
-  button.addEventListener('click', (event) => {
+  button.addEventListener('click', async (event) => {
     // A click on the button closes an open panel as an outside click. It must not reopen it. A key's click has no detail.
     if (wasOpenAtPress && event.detail > 0) return;
+    show(panel, ...(await build(close)));
     anchor.after(panel);
-    show(panel, ...build(close));
     panel.showPopover();
     place(panel, anchor);
     const first = panel.querySelector('[autofocus], input, button, a, select');

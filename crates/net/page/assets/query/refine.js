@@ -3,6 +3,7 @@
 //
 // The server writes the filter for a value of a field, since only it knows where lines have that field.
 
+import { errorFilter } from '../base/levels.js';
 import { quote, tokens, unquote, withMatchers, withStage, withStageOnce } from '../base/logql.js';
 import { labelOf } from './fields.js';
 
@@ -107,6 +108,7 @@ export function levelFilter(names) {
 /** Returns the tests of a filter, without the stages that prepare them. @param {string} filter */
 export function titleOf(filter) {
   if (filter.startsWith('{')) return filter.slice(1, -1);
+  if (filter === errorFilter(false) || filter === errorFilter(true)) return 'level is error or worse';
   const bars = tokens(filter).flatMap(({ text, start }) => (text === '|' ? [start] : []));
   const stages = [-1, ...bars].map((bar, at) => filter.slice(bar + 1, bars[at]).trim());
   const [, label, name] = /\| (?:fields|label_format) (\w+)=(?:["`]\{\{\.|")([^"}]+)/.exec(filter) ?? [];

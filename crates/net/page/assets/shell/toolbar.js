@@ -5,7 +5,6 @@ import { copy, el, ignoreRepeats, show } from '../base/dom.js';
 import { chooser, menu, popup } from '../base/popup.js';
 import { choose, settings } from '../base/settings.js';
 import { buttons, parts, refresh, toggleFields } from '../frame/frame.js';
-import { lineDownloads, metricDownloads } from '../lines/download.js';
 import { columnChooser } from '../lines/table.js';
 import { namesIn } from '../query/fields.js';
 import { recent } from '../query/recent.js';
@@ -78,7 +77,8 @@ function connectViews(page) {
 function connectMenu(page) {
   menu(parts.menu, buttons.menu, buttons.link);
   buttons.link.addEventListener('click', () => copy(buttons.link, page.link()));
-  const downloads = (/** @type {() => void} */ close) => {
+  const downloads = async (/** @type {() => void} */ close) => {
+    const { lineDownloads, metricDownloads } = await import('../lines/download.js');
     if (page.metric && !parts.metric.hidden) return metricDownloads(page.metric.series, close);
     const { list, state } = page;
     const lines = state.order === 'oldest' && !state.live ? list.lines : list.lines.toReversed();

@@ -93,7 +93,9 @@ impl Model {
             model.rig.now += Duration::from_millis(TICK);
         }
         model.rig.state.dispatch(model.rig.now + Duration::from_secs(2));
-        assert!(model.rig.state.is_idle() && model.rig.state.queries.is_empty(), "{:?}", model.rig.state.queries);
+        let state = &model.rig.state;
+        assert!(state.queue.len() == 0 && state.retries.is_empty() && state.running.is_empty());
+        assert!(state.queries.is_empty(), "{:?}", state.queries);
         model
     }
 
