@@ -11,7 +11,7 @@
 //! | `validators` | fingerprints | the results cache |
 //!
 //! `unread` takes them through the portions that no summary has answered. `delete_search` finds the rows that
-//! delete requests match, so that scans, counts and listings need not restore the others.
+//! delete requests match, so that scans, rankings, counts and listings need not restore the others.
 
 mod column_filter;
 mod column_labels;

@@ -87,6 +87,9 @@ async fn a_ranking_counts_each_row_once_and_less_towards_its_size() {
     let mut cells = Vec::from_iter(winners.iter().flat_map(|entry| entry.cells(&took)));
     cells.sort();
     assert_eq!(cells, ["2987ms", "2988ms", "2989ms"]);
+    // Only the minutes of the ten matches are restored.
+    let from_columns = world.stats(task(0)).await.rows_from_columns;
+    assert!((2400..3000).contains(&from_columns), "{from_columns}");
 }
 
 #[tokio::test]

@@ -27,6 +27,7 @@ use skald_wire::task::TooLarge;
 
 use super::{
     column_labels::{ColumnLabels, Labelled},
+    delete_search::{self, Effort},
     scan::{COLUMNS_GAIN, jobs},
 };
 use crate::{
@@ -169,7 +170,13 @@ impl Snapshot<AllRows> {
         let (mut snapshot, mut unread) = begun.await?;
         let context = &snapshot.context.clone();
         let mut delivery = Delivery::new(context, consumer);
-        while let Some((plan, recent)) = snapshot.plan_next(&mut unread).await? {
+        let effort = if snapshot.reads_all { Effort::AllRows } else { Effort::Bounded };
+        while let Some((mut plan, recent)) = snapshot.plan_next(&mut unread).await? {
+            if request.labels.is_some()
+                && let Some(narrowed) = delete_search::replan(context, &plan, unread.planner.clone(), effort).await?
+            {
+                plan = narrowed;
+            }
             plan.record(&context.attempt.cost);
             // Time decides among equal values, so the best sections come first.
             let mut unique = plan.unique();
