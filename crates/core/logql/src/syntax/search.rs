@@ -164,7 +164,10 @@ impl<'a> Lexer<'a> {
     fn token(&mut self) -> Token {
         // `->` and `--force` are words.
         let begins_term = |c: char| c.is_alphanumeric() || "\"(*/_@.[".contains(c);
-        let is_term = |text: &&str| text.starts_with(begins_term) || split_field(text).0.is_some();
+        let has_single_quotes =
+            self.expands && self.groups.last().and_then(|group| group.field).is_some_and(|name| name != "*");
+        let is_quoted = |text: &str| has_single_quotes && phrase(text, '\'').is_some();
+        let is_term = |text: &&str| text.starts_with(begins_term) || split_field(text).0.is_some() || is_quoted(text);
         if let Some(after) = self.rest.strip_prefix('-').filter(is_term) {
             self.rest = after;
             return Token::Minus;

@@ -188,6 +188,7 @@ mod tests {
             (r#"(a:!="b c" OR 결과:!='d \'e\' "f"')"#, r#"(NOT a:="b c" OR NOT 결과:="d 'e' \"f\"")"#),
             ("a:!=(1 OR 2) b:(!=3 !='4' '5 6')", r#"NOT a:(1 OR 2) b:(NOT =3 NOT ="4" "5 6")"#),
             ("-a:'b c' d", r#"-(a:"b c" OR "a:'b c'") d"#),
+            ("a:(b* -'c d') -'e'", r#"a:(b* -"c d") -'e'"#),
             ("(x a:'b'", r#"*(x (a:"b" OR "a:'b'")"#),
         ] {
             assert_eq!(expand_comparisons(text), expect);
@@ -225,6 +226,7 @@ mod tests {
             let double = quoted(value);
             prop_assert_eq!(term(format!("a:={single}")), term(format!("a:={double}")));
             prop_assert_eq!(term(format!("a:!={single}")), term(format!("-a:={double}")));
+            prop_assert_eq!(term(format!("a:(b -{single})")), term(format!("a:(b -{double})")));
         }
     }
 }
