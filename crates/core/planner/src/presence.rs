@@ -4,6 +4,7 @@ use skald_model::Labels;
 use skald_retention::Visible;
 
 use crate::{
+    classes::{Class, classes},
     divide::plan,
     need::Need,
     piece::{Action, Piece, Reason},
@@ -23,6 +24,8 @@ pub struct Presence {
     pub is_whole: bool,
     /// Whether a delete request may cover rows of it, or only its rows can tell which of them have expired.
     pub may_be_hidden: bool,
+    /// Whether a delete request tests it. Even without a match in the scope, its rows before and after may all be deleted.
+    pub is_tested: bool,
     /// Whether its first rows have expired.
     pub has_expired: bool,
     /// Whether the values of its demoted labels must be read.
@@ -35,7 +38,7 @@ impl Presence {
     /// Whether only hidden rows may have put it on the list. A stream whose rows in the scope are all hidden still
     /// overlaps the visible times if it goes on after the scope.
     pub fn is_doubtful(&self) -> bool {
-        self.is_listed && !self.is_certain && (self.may_be_hidden || self.has_expired)
+        self.is_listed && !self.is_certain && (self.may_be_hidden || self.is_tested || self.has_expired)
     }
 
     /// Returns the position of `stream` in a result of [`presence`].
@@ -90,6 +93,14 @@ pub fn presence(
                 presence.needs_labels |= may_expire || need.restores(table, &stream);
                 presence.size += slice.share_of(&stream);
             }
+        }
+    }
+    for Class { slice, hiding } in classes(table, scope, visible) {
+        let Some(hiding) = hiding.filter(|hiding| !hiding.maybe_deleted.is_empty()) else { continue };
+        let tested = slice.times.intersection(&hiding.maybe_deleted);
+        for stream in slice.streams_in(table) {
+            let at = Presence::position(&all, stream.number);
+            all[at].is_tested = tested.overlaps(stream.times());
         }
     }
     all

@@ -319,6 +319,18 @@ fn a_search_leaves_only_the_minutes_of_its_matches_to_the_rows() {
 }
 
 #[test]
+fn a_stream_that_only_deleted_rows_put_on_a_list_stays_doubtful_after_a_search() {
+    let mut table = Table::new([("a", 0, MINUTE, "x"), ("a", 0, 9 * MINUTE, "x")]);
+    let mut visible = deleting([(r#"{} |= "x""#, END)]);
+    let between = table.all().at(time_range_ns(4 * MINUTE, 6 * MINUTE).into());
+    for searched in [between.clone(), table.all()] {
+        table.search(&searched, &mut visible);
+        let found = presence(&table, &between, &visible, &|_| false)[0];
+        assert!(found.is_doubtful() && !found.may_be_hidden, "{found:?}");
+    }
+}
+
+#[test]
 fn many_requests_make_a_bounded_number_of_pieces() {
     let table = Table::new((0..200).map(|row| ("a", row / 2, 1 + row % 2 * MINUTE, "x")));
     let queries: Vec<String> = (0..90).map(|pod| format!(r#"{{pod="{pod}"}}"#)).collect();

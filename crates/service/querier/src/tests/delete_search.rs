@@ -59,8 +59,12 @@ async fn graph(world: &World, query: &str, selector: &str, (from, to): (i64, i64
 }
 
 async fn apps(world: &World) -> (String, pb::TaskStats) {
+    apps_at(world, WINDOW, END).await
+}
+
+async fn apps_at(world: &World, from_ns: i64, to_ns: i64) -> (String, pb::TaskStats) {
     let labels = Some(pb::LabelsRequest { name: "app".into(), seen_from_ns: 0 });
-    let selection = pb::Selection { matchers: ALL.into(), from_ns: WINDOW, to_ns: END, labels, ..Default::default() };
+    let selection = pb::Selection { matchers: ALL.into(), from_ns, to_ns, labels, ..Default::default() };
     let outcome = world.outcome(Task::Streams(selection)).await;
     let Some(Outcome::Streams(listed)) = outcome.outcome else { panic!("no values") };
     (listed.labels.concat(), outcome.stats.unwrap())
@@ -124,6 +128,18 @@ async fn lists_complete_a_bounded_search_one_after_another() {
     assert!(costs[1] > costs[23] && costs[22] == costs[23], "{costs:?}");
     let (sum, stats) = graph(&world, VOLUME, r#"{app!="b"}"#, (0, 120)).await;
     assert_eq!((sum, stats.pages_read), (2400, 0));
+}
+
+#[tokio::test]
+async fn a_list_omits_a_stream_whose_lines_around_the_range_are_deleted() {
+    let rows = [("a", 5), ("b", 1), ("b", 9)].map(|(app, minute)| {
+        (row(app, WINDOW + minute * MINUTE, minute as u64, &format!("user={app}")), vec![Location::Run(0, 0)])
+    });
+    let world = World::new(&rows).await;
+    world.delete(&format!(r#"{ALL} |= "user=b""#), WINDOW, END);
+    for _ in 0..2 {
+        assert_eq!(apps_at(&world, WINDOW + 4 * MINUTE, WINDOW + 6 * MINUTE).await.0, "a");
+    }
 }
 
 #[tokio::test]
