@@ -118,3 +118,16 @@ async fn cells_from_columns_keep_their_text_and_equal_ones_stay_apart() {
         assert!(entry.stream().is_empty(), "{} was restored", line(i));
     }
 }
+
+#[tokio::test]
+async fn a_table_restores_only_the_minutes_of_deleted_rows() {
+    let world = folded((0..3000).map(request_line), 1).await;
+    world.delete("{app=~`.+`} |= `\"i\":1500,`", WINDOW, WINDOW + 3000 * SECOND);
+    let columns = vec!["i".to_owned()];
+    let task = Task::Log(pb::LogTask { columns: columns.clone(), ..log_task(false, 5000) });
+    let table = entries(&world, task, false).await;
+    let cells = Vec::from_iter(table.iter().flat_map(|entry| entry.cells(&columns)));
+    assert_eq!(cells, Vec::from_iter((0..3000).filter(|&i| i != 1500).map(|i| i.to_string())));
+    let restored = table.iter().filter(|entry| !entry.stream().is_empty()).count();
+    assert!(restored < 300, "{restored}");
+}

@@ -16,7 +16,7 @@ use std::{mem::take, num::NonZeroU64, sync::Arc};
 use skald_logql_engine::eval::TablePlan;
 use skald_model::{Direction, Rows, TimeRange, TimeSet, hull};
 use skald_planner::Need;
-use skald_server::Workers;
+use skald_server::{TimeSlice, Workers};
 use skald_wire::task::{LogTask, TooLarge};
 
 pub(crate) use horizon::Horizon;
@@ -135,11 +135,16 @@ impl Snapshot<FirstRows> {
                     continue;
                 }
                 let planner = read.clone();
-                let plan = self.load(portion, move |context, inventory, time_slice| {
+                let plan = move |context: &ReadContext, inventory, time_slice: &TimeSlice| {
                     let need = if planner.request.filter.is_some() { Need::Columns } else { Need::Lines };
                     Ok(planner.plan_merges(Plan::new(context, inventory, need, time_slice)?))
-                });
-                let mut plan = plan.await?;
+                };
+                // A table restores no line that it need not test. Other log queries stop too early to gain by a search.
+                let mut plan = if read.request.table.is_some() {
+                    self.load_and_search(portion, plan).await?
+                } else {
+                    self.load(portion, plan).await?
+                };
                 plan.pieces.record(&self.context.attempt.cost);
                 read.plan_pages(span, &mut plan).await?;
                 read.run_plan(plan, &mut delivery).await?;
