@@ -311,9 +311,12 @@ fn a_search_leaves_only_the_minutes_of_its_matches_to_the_rows() {
             let pieces = pieces.iter().filter(|piece| piece.action.describe().0 == action);
             pieces.map(|piece| table.rows_in(&piece.slice).len()).sum::<usize>()
         };
-        rows.retain(|&(service, _, time, _)| service == "a" && (time - 1) / MINUTE == 4);
-        let of_stream = rows.iter().filter(|(_, pod, ..)| *pod == 0).count();
-        let of_neighbours = if has_shared_cells { rows.len() - of_stream } else { 0 };
+        rows.retain(|&(service, ..)| service == "a");
+        let (inside, outside): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| (row.2 - 1) / MINUTE == 4);
+        let of_stream = inside.iter().filter(|row| row.1 == 0).count();
+        // The table has the size of a stream that lies within the minute.
+        let cut = inside.iter().filter(|row| row.1 != 0 && outside.iter().any(|other| other.1 == row.1));
+        let of_neighbours = if has_shared_cells { cut.count() } else { 0 };
         assert_eq!(["rows", "columns"].map(planned), [of_stream, of_neighbours]);
     }
 }

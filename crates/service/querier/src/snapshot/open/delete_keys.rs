@@ -36,7 +36,8 @@ impl DeleteKeys {
         }
         let key = |it: &pb::Deletion| (times_of(it), hash((&it.query, it.from_ns, it.through_ns, it.arrived_by)));
         let matchers = Vec::from_iter(scope.expr.matchers.iter().map(Matcher::to_string));
-        let shard = scope.shard.as_ref().map(|it| (it.from.to_string(), it.to.as_ref().map(ToString::to_string)));
+        let streams = scope.streams();
+        let shard = (streams.from.to_string(), streams.to.as_ref().map(ToString::to_string));
         Some(Self {
             fetcher: attempt.storage.fetcher.clone(),
             requests: requests.iter().map(key).collect(),
