@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use skald_logql::{
     MetricExpr,
-    syntax::ast::{RangeAggregation, RangeOp, VectorOp},
+    syntax::ast::{Grouping, RangeAggregation, RangeOp, VectorOp},
 };
 
 use super::{
@@ -48,7 +48,7 @@ pub fn metric(expr: &MetricExpr, request: &MetricRequest, rows: &[Row]) -> Resul
     let mut samples = Samples::new();
     let mut errors = Vec::new();
     expr.for_each_range(&mut |range| {
-        let found = window::samples(range, rows, &times, lenient);
+        let found = window::samples(range, summed_by(expr, range), rows, &times, lenient);
         errors.extend(found.iter().filter_map(|sample| sample.error.map(|error| format!("pipeline error: '{error}'"))));
         samples.insert(std::ptr::from_ref(range), found);
     });
@@ -69,6 +69,25 @@ pub fn metric(expr: &MetricExpr, request: &MetricRequest, rows: &[Row]) -> Resul
 
 /// The samples of every range aggregation.
 type Samples = HashMap<*const RangeAggregation, Vec<Sample>>;
+
+/// Returns the grouping of the sum within `expr` that adds up the samples of `range`, if there is one. A line then counts
+/// only for the elements of those labels.
+fn summed_by(expr: &MetricExpr, range: &RangeAggregation) -> Option<Grouping> {
+    use RangeOp::{BytesOverTime, BytesRate, CountOverTime, Rate, SumOverTime};
+    match expr {
+        MetricExpr::Vector(vector) => match &vector.inner {
+            MetricExpr::Range(inner) if std::ptr::eq(inner.as_ref(), range) => {
+                let adds_up = matches!(range.op, CountOverTime | Rate | BytesOverTime | BytesRate | SumOverTime);
+                let by = vector.grouping.clone().unwrap_or(Grouping { without: false, labels: Vec::new() });
+                (vector.op == VectorOp::Sum && adds_up).then_some(by)
+            }
+            inner => summed_by(inner, range),
+        },
+        MetricExpr::LabelReplace(replace) => summed_by(&replace.inner, range),
+        MetricExpr::Binary(binary) => summed_by(&binary.left, range).or_else(|| summed_by(&binary.right, range)),
+        MetricExpr::Range(_) | MetricExpr::Literal(_) | MetricExpr::VectorLiteral(_) => None,
+    }
+}
 
 /// Returns whether this is a sum that can group by the unwrapped label. Other aggregations do not see that label.
 fn keeps_unwrapped(op: VectorOp, range: &RangeAggregation) -> bool {

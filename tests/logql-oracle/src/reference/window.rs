@@ -33,7 +33,14 @@ pub(super) struct Sample {
 }
 
 /// Returns the samples of the rows in any step's window, in the order of a forward log query.
-pub(super) fn samples(range: &RangeAggregation, rows: &[Row], times: &[i64], lenient: bool) -> Vec<Sample> {
+pub(super) fn samples(
+    range: &RangeAggregation,
+    summed_by: Option<Grouping>,
+    rows: &[Row],
+    times: &[i64],
+    lenient: bool,
+) -> Vec<Sample> {
+    let spreading = RangeAggregation { grouping: range.grouping.clone().or(summed_by), ..range.clone() };
     let log = &range.range.selector;
     let mut out = Vec::new();
     let mut records = Vec::new();
@@ -45,7 +52,7 @@ pub(super) fn samples(range: &RangeAggregation, rows: &[Row], times: &[i64], len
     for row in rows {
         let mut record = Record::new(row);
         if pipeline::run(&log.stages, &mut record, lenient && !asks) {
-            records.extend(arrays::spread(record, range));
+            records.extend(arrays::spread(record, &spreading));
         }
     }
     for mut record in records {
