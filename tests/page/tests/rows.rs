@@ -180,6 +180,11 @@ async fn a_row_begins_with_the_message_and_omits_only_what_the_list_shows() -> R
     open(&browser, &server, "{app=`a`}", "").await?;
     browser.lists("#lines .text", &cases.map(|(_, row)| row)).await?;
 
+    // The search also reads the address of a terminal's link.
+    push(&server, "b", [("\u{1b}]8;;file:///report\u{7}done".to_owned(), json!({}))].into_iter()).await?;
+    open(&browser, &server, "{app=`b`} |= `report`", "").await?;
+    browser.shows("#lines mark", "report").await?;
+
     // A table cannot have a column for the text that is in no field.
     open(&browser, &server, "{app=`a`} |~ `^level`", "&columns=msg").await?;
     browser.shows("#lines .cell", "payment  failed for order 77: card declined").await?;

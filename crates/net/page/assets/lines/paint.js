@@ -41,7 +41,8 @@ export function hasMatch(text, marked) {
 
 /** Returns the first match in a line's text, metadata or labels, with the text around it. @param {import('../api/lines.js').Line} line @param {string[]} marked */
 export function excerpt(line, marked) {
-  const text = plain(line.text);
+  // A match may lie within an escape sequence, such as the address of a terminal's link.
+  const text = hasMatch(line.text, marked) ? plain(line.text) : line.text.replaceAll('\x1b', '␛');
   const [match] = matchesIn(text, marked);
   if (match) {
     const [from, to] = [boundary(text, match[0] - BEFORE), boundary(text, match[1] + AFTER)];
