@@ -129,3 +129,40 @@ async fn a_filter_stays_with_corrected_text_and_its_address_has_its_switches() -
     browser.lists::<&str>(".chip.added", &[]).await?;
     browser.has_no_problems().await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_value_with_any_control_character_can_be_filtered_out() -> Result<()> {
+    let server = Skald::start(&[]).await?;
+    let value = String::from_iter(('\0'..' ').chain("\u{7f}\\x1b\\a`".chars()));
+    let line = json!({"n": "odd", "v": value}).to_string();
+    server.push_streams(&[stream(&json!({"app": "a"}), 0, &[&line, "v=1", "v=2"], &json!({}))]).await?;
+    let browser = Browser::start(1440, 900).await?;
+    open(&browser, &server, "{app=`a`}").await?;
+    browser.click("#lines .line", "n=odd").await?;
+    browser.click(".details [aria-label^='Filter out v ']", "").await?;
+    browser.shows("#summary", "2 lines").await?;
+    browser.click(".chip [aria-label^=Negate]", "").await?;
+    browser.shows("#summary", "1 line ").await?;
+    browser.has_no_problems().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_filter_hides_no_hint_about_the_typed_text() -> Result<()> {
+    let server = Skald::start(&[]).await?;
+    let lines = ["zebra pen=a", "zebra pen=b", "lion pen=a"];
+    server.push_streams(&[stream(&json!({"app": "zoo"}), 0, &lines, &json!({}))]).await?;
+    let browser = Browser::start(1440, 900).await?;
+    open(&browser, &server, "{app=`zoo`}").await?;
+    in_details(&browser, "pen=a", "Filter for pen a").await?;
+    browser.shows("#summary", "2 lines").await?;
+    for (text, css, hint) in [
+        ("{app=`zoo`} #590", "body", "`#590` is a comment"),
+        ("{app=`zoo`", "#problem.placed", "the query ends too early"),
+        ("{app=`zoo`} |= zebra", "#problem.placed", "Try"),
+    ] {
+        browser.search(text).await?;
+        browser.shows(css, hint).await?;
+    }
+    browser.click("#problem button", "zebra").await?;
+    browser.shows("#summary", "1 line ").await
+}

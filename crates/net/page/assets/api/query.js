@@ -30,7 +30,7 @@ export function sent(query, span) {
  * @returns {Promise<Answer>}
  */
 export async function query(written, span, parameters, signal) {
-  const { text, back } = sent(written, span);
+  const { text } = sent(written, span);
   const begun = performance.now();
   try {
     const path = parameters.time ? 'loki/api/v1/query' : 'loki/api/v1/query_range';
@@ -45,8 +45,21 @@ export async function query(written, span, parameters, signal) {
     // Retry with the tenant's lower limit. The remaining lines load on scroll.
     const most = hasCode(error, 'entries_limit') && /\(\d+ > (\d+)\)/.exec(/** @type {Error} */ (error).message)?.[1];
     if (most) return query(written, span, { ...parameters, limit: most }, signal);
-    const offset = error instanceof ApiError ? error.offset(text) : null;
-    if (error instanceof ApiError && offset !== null) error.place = back(offset);
-    throw error;
+    throw placed(error, written, span);
   }
+}
+
+/** Fails if a query has a syntax error. @param {string} written @param {Span} span @param {AbortSignal} signal */
+export async function check(written, span, signal) {
+  await ask('loki/api/v1/format_query', { query: sent(written, span).text }, signal).catch((error) => {
+    throw placed(error, written, span);
+  });
+}
+
+/** Gives a syntax error its place in the query as it was written. @param {unknown} error @param {string} written @param {Span} span */
+function placed(error, written, span) {
+  const { text, back } = sent(written, span);
+  const offset = error instanceof ApiError ? error.offset(text) : null;
+  if (error instanceof ApiError && offset !== null) error.place = back(offset);
+  return error;
 }

@@ -60,7 +60,11 @@ export function escaped(text) {
 export function unquote(literal) {
   if (literal.startsWith('`')) return literal.slice(1, literal.endsWith('`') ? -1 : undefined);
   try {
-    return String(JSON.parse(literal));
+    // The server writes control characters with escapes of Go that JSON lacks.
+    const json = literal.replace(/\\(?:x([0-7][\da-fA-F])|([av])|.)/g, (all, hex, letter) =>
+      hex || letter ? `\\u00${hex ?? (letter === 'a' ? '07' : '0b')}` : all,
+    );
+    return String(JSON.parse(json));
   } catch {
     return literal.replace(/^"|"$/g, '');
   }

@@ -5,7 +5,7 @@
 
 import { ApiError } from '../api/api.js';
 import { idOf } from '../api/lines.js';
-import { sent } from '../api/query.js';
+import { check, sent } from '../api/query.js';
 import { measure } from '../api/series.js';
 import { announce, el, show } from '../base/dom.js';
 import { findsLines, groupedBy, needsWholeRange } from '../base/logql.js';
@@ -23,7 +23,7 @@ import { Editor } from '../query/editor.js';
 import { record } from '../query/recent.js';
 import { withFilters } from '../query/refine.js';
 import { columnsOf, read, write } from '../query/state.js';
-import { isPlain, isSearch, toLogQL, withWords } from '../query/words.js';
+import { isPlain, isSearch, split, toLogQL, withWords } from '../query/words.js';
 import { now } from '../time/now.js';
 import { faultOf, fixed, resolve } from '../time/time.js';
 import { Contrast } from '../views/contrast.js';
@@ -300,7 +300,9 @@ export class Page {
 
   /** Returns the LogQL of the text with its added filters, and shows it if it differs. @param {string} text @param {AbortSignal} signal */
   async translate(text, signal) {
-    const answer = isPlain(text) ? await toLogQL(text, this.span, signal) : null;
+    // The server warns of a comment right after the selector, but filters would come between the two.
+    const hasComment = this.state.stages && split(text).words.startsWith('#');
+    const answer = isPlain(text) || hasComment ? await toLogQL(text, this.span, signal) : null;
     const typed = answer?.query ?? text;
     signal.throwIfAborted();
     const logql = findsLines(typed) ? withFilters(typed, this.state.stages) : typed;
@@ -359,10 +361,7 @@ export class Page {
       notify(el('b', null, error.message), ' Trying again every few seconds.');
       setTimeout(() => !signal.aborted && this.run(), AGAIN_MS);
     } else if (status === 400 && error instanceof ApiError) {
-      const place = this.logql === this.editor.value.trim() ? error.place : null;
-      const offset = place === null ? null : place + this.editor.value.search(/\S/);
-      this.editor.complain(error.reasons, offset);
-      if (offset !== null) this.offerFix(signal);
+      this.complain(error, signal);
     } else {
       // A browser does not ask again for a module that it has failed to load.
       const onclick = () => (error instanceof TypeError ? location.reload() : this.run());
@@ -370,9 +369,19 @@ export class Page {
     }
   }
 
-  /** Asks for the fix of a syntax error. The error is of use without it. @param {AbortSignal} signal */
-  async offerFix(signal) {
-    const answer = await toLogQL(this.sent(), this.span, signal).catch(() => null);
+  /** Shows why a query was refused, and then the fix of a syntax error. @param {ApiError} error @param {AbortSignal} signal */
+  async complain(error, signal) {
+    const typed = this.state.query.trim();
+    // With added filters, the error would be about text that the user has not typed.
+    const own = this.logql !== typed && !isPlain(typed) && (await check(typed, this.span, signal).catch((it) => it));
+    if (signal.aborted) return;
+    const [text, { place, reasons }] = own?.status === 400 ? [typed, own] : [this.logql, error];
+    const offset = place === null || text !== this.editor.value.trim() ? null : place + this.editor.value.search(/\S/);
+    parts.became.hidden ||= text === typed;
+    this.editor.complain(reasons, offset);
+    if (offset === null) return;
+    // The error is of use without its fix.
+    const answer = await toLogQL(sent(text, this.span).text, this.span, signal).catch(() => null);
     if (!signal.aborted) this.offer(answer?.suggestion);
   }
 
