@@ -64,7 +64,7 @@ pub(crate) struct ExportArgs {
     pub(crate) query: String,
     #[command(flatten)]
     pub(crate) range: RangeArgs,
-    /// Format; jsonl by default, csv with --columns, raw with --output raw. Only csv changes values, to be safe for spreadsheets
+    /// Format; jsonl by default, csv with --columns unless --output is jsonl, raw with --output raw. Only csv changes values, to be safe for spreadsheets
     #[arg(long, value_parser = ["jsonl", "csv", "raw"])]
     pub(crate) format: Option<String>,
     /// Write only the time and these labels or fields, as csv or jsonl; "line" is the line

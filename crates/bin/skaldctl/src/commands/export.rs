@@ -43,10 +43,14 @@ pub(crate) async fn run(session: &Session, args: &ExportArgs) -> anyhow::Result<
     }
     params.extend(args.instant.then(|| ("time", nanos_param(range.end))));
     params.extend(args.step.map(|step| ("step", seconds(step))));
-    let usual = match is_raw {
-        _ if !args.columns.is_empty() => "csv",
-        true => "raw",
-        false => "jsonl",
+    // The server reads an empty list as no choice of columns.
+    if args.columns == [""] {
+        bail!(Usage("--columns is empty: name a label or field, or leave it out".to_owned()));
+    }
+    let usual = match session.mode {
+        Mode::Default | Mode::Raw if !args.columns.is_empty() => "csv",
+        Mode::Raw => "raw",
+        Mode::Default | Mode::Jsonl => "jsonl",
     };
     let format = args.format.as_deref().unwrap_or(usual);
     params.push(("format", format.to_owned()));

@@ -345,6 +345,8 @@ async fn an_export_says_which_times_it_has() {
     for (args, sent, note) in [
         (&["{app=\"shop\"}", "--columns", "a,b", "--format", "jsonl"][..], "format=jsonl&columns=a%2Cb", hour),
         (&["{app=\"shop\"}", "--columns", "a,b", "--quiet"], "format=csv&columns=a%2Cb", ""),
+        (&["{app=\"shop\"}", "--columns", "a,b", "-o", "jsonl"], "format=jsonl&columns=a%2Cb", hour),
+        (&["{app=\"shop\"}", "--columns", "a,b", "-o", "jsonl", "--format", "csv"], "format=csv&columns=a%2Cb", hour),
         (&[RATE, "--step", "1m"], "step=60", hour),
         (&[RATE, "--instant"], "time=1700000000000000000", "Exported the values at 2023-11-14T22:13:20.000Z.\n"),
     ] {
@@ -355,4 +357,13 @@ async fn an_export_says_which_times_it_has() {
         let request = received.uri.clone() + &String::from_utf8_lossy(&received.body);
         assert!(request.contains(sent), "{request}");
     }
+}
+
+#[tokio::test]
+async fn an_export_refuses_an_empty_list_of_columns() {
+    let server = Server::start([]).await;
+    let run = server.run(&["export", "{app=\"shop\"}", "--columns", ""], b"").await;
+    assert_eq!(run.code, Some(2), "{}", run.stderr);
+    assert!(run.stderr.contains("--columns is empty"), "{}", run.stderr);
+    assert!(server.received().is_empty());
 }
