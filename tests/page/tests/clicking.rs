@@ -153,7 +153,8 @@ impl Walk<'_> {
         let before = self.lines.len() as u64;
         self.lines.retain(|line| line.has(name, value) != is_out);
         self.check(found)?;
-        if self.browser.value(CHIPS).await? == chips || self.rng.random_bool(0.6) {
+        // The negation of a filter that leaves nothing may be there already.
+        if found == 0 || self.browser.value(CHIPS).await? == chips || self.rng.random_bool(0.6) {
             return Ok(());
         }
         for (control, expect) in [("Apply", before), ("Negate", before - found), ("Negate", found)] {

@@ -60,10 +60,10 @@ export function replaced(stages, filter, other) {
   return [...new Set(all.map((added) => (added.isOn ? '' : OFF) + added.filter))].join('\n');
 }
 
-/** Adds a filter, or switches it on. It replaces its negation, because no line passes both. @param {string} stages @param {string} filter */
+/** Adds a filter, or switches it on. @param {string} stages @param {string} filter */
 export function withAdded(stages, filter) {
-  const known = addedIn(stages).find((added) => added.filter === filter || added.filter === negated(filter));
-  return known ? replaced(stages, known.filter, { filter, isOn: true }) : `${stages}\n${filter}`.trim();
+  const isKnown = addedIn(stages).some((added) => added.filter === filter);
+  return isKnown ? replaced(stages, filter, { filter, isOn: true }) : `${stages}\n${filter}`.trim();
 }
 
 /** Returns the filter with the opposite of its last test, or nothing if that has none, as a range has not. @param {string} filter */
