@@ -155,6 +155,7 @@ async fn completions_hints_and_contrasts_lead_on_in_a_narrow_window() -> Result<
     browser.value("document.querySelector('#levels button')?.click()").await?;
     browser.devtools("Input.insertText", json!({"text": "제"})).await?;
     browser.has_query("결제").await?;
+    browser.value("document.querySelector('.chip.added [aria-label^=Remove]')?.click()").await?;
     browser.press(Key::Enter).await?;
     browser.shows("#summary", "150 lines").await?;
     browser.has_no_problems().await
