@@ -90,7 +90,12 @@ fn compile(attempt: &Attempt, task: LeafTask, limit: SeriesLimit) -> Result<Opti
     if task.without_metadata {
         evaluator.ignore_metadata();
     }
-    let scans = selectors::scans(attempt, evaluator.needs(), &task, &streams);
+    let mut orders_ties = false;
+    if let Expr::Metric(metric) = &expr {
+        metric.for_each_range(&mut |range| orders_ties |= range.op.orders_samples());
+    }
+    let scans = selectors::scans(attempt, evaluator.needs(), &task, &streams).into_iter();
+    let scans = scans.map(|scan| Scan { scope: scan.scope.ordering_ties(orders_ties), ..scan }).collect();
     let enough_series = NonZeroUsize::new(task.enough_series as usize);
     // Even without scans there may be a result, as for `absent_over_time`.
     Ok(Some(MetricQuery { evaluator, scans, limit, enough_series }))

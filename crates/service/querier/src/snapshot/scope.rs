@@ -25,6 +25,8 @@ pub(crate) struct Scope {
     pub(super) labels: Option<Vec<Arc<str>>>,
     /// The times whose rows the consumer uses, or `None` for all. Pages at other times are skipped.
     pub(super) times: Option<TimeSet>,
+    /// Whether the rows of a stream with equal timestamps must come in the order of their pushes, which takes a merge.
+    pub(super) orders_ties: bool,
     /// Whether the view lists large windows, and may be abridged.
     pub(super) takes_windows: bool,
     /// Times of `range` that an earlier snapshot has answered from summaries.
@@ -61,6 +63,7 @@ impl Scope {
             shard: None,
             labels: None,
             times: None,
+            orders_ties: false,
             takes_windows: false,
             summarised: TimeSet::new(),
         }
@@ -86,6 +89,7 @@ impl Scope {
             shard: self.shard.clone(),
             labels: self.labels.clone(),
             times: self.times.clone(),
+            orders_ties: self.orders_ties,
             summarised,
             ..Self::new(self.expr.clone(), self.range, self.optimizations)
         }
@@ -99,6 +103,11 @@ impl Scope {
     /// Declares the only times whose rows the consumer uses. It must ignore other rows, which may come twice.
     pub(crate) fn using_times(self, times: Option<TimeSet>) -> Self {
         Self { times: times.filter(|_| self.optimizations.are_on()), ..self }
+    }
+
+    /// Declares whether the consumer depends on the order of a stream's rows with equal timestamps.
+    pub(crate) fn ordering_ties(self, orders_ties: bool) -> Self {
+        Self { orders_ties, ..self }
     }
 
     /// Restricts the scope to the streams in `shard`.

@@ -138,3 +138,19 @@ async fn a_delete_request_costs_only_the_rows_that_it_tests() {
         assert_eq!(Vec::from_iter(stats.plan.iter().map(|pieces| &pieces.action)), actions, "{request}");
     }
 }
+
+#[tokio::test]
+async fn samples_with_equal_timestamps_keep_the_order_of_their_pushes_across_sections() {
+    use Location::{Flushed, Folded};
+    let at = WINDOW + MINUTE;
+    for places in [[Flushed(0), Flushed(1)], [Flushed(1), Flushed(0)], [Folded, Flushed(0)], [Flushed(0), Folded]] {
+        let rows = (1..).zip(places).map(|(number, place)| (row("a", at, number, &format!("n={number}")), vec![place]));
+        let world = World::new(&Vec::from_iter(rows)).await;
+        // The sum caches that the sections have no row in common.
+        for (function, expect) in [("last", "2"), ("sum", "3"), ("last", "2"), ("first", "1")] {
+            let samples = format!("{function}_over_time({{app=`a`}} | logfmt | keep n | unwrap n [1m])");
+            let (series, _) = run_query(&world, &samples, (at, at, 0)).await;
+            assert_eq!(series[0].1[0].1, expect, "{function} {places:?}");
+        }
+    }
+}

@@ -88,7 +88,9 @@ impl CopySearch {
 /// Settles `collision` if an earlier task has compared it.
 fn recall(context: &ReadContext, sections: &[SectionSlice], collision: &mut Collision) {
     let comparisons = &context.attempt.storage.fetcher.caches.comparisons;
+    // An outcome may leave out equal timestamps whose rows differ.
     if !collision.is_settled
+        && !context.scope.orders_ties
         && let Some(times) = section_ids(sections, collision).and_then(|ids| comparisons.get(ids, collision.stream))
     {
         collision.times = times;

@@ -91,6 +91,9 @@ impl CopySearch {
         self.comparison.advance(|collision| {
             // The ingesters' rows change from task to task, so comparing their content would cost as much as a merge.
             let Some(ids) = section_ids(sections, collision) else { return false };
+            if context.scope.orders_ties {
+                return false;
+            }
             let goes_on = may_be_chance(collision);
             if !goes_on {
                 context.attempt.storage.fetcher.caches.comparisons.insert(
