@@ -166,3 +166,52 @@ async fn a_filter_hides_no_hint_about_the_typed_text() -> Result<()> {
     browser.click("#problem button", "zebra").await?;
     browser.shows("#summary", "1 line ").await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_filter_tests_all_values_of_a_field_in_changed_lines() -> Result<()> {
+    let (server, none) = (Skald::start(&[]).await?, json!({}));
+    let lines =
+        ["tag=a tag=b n=1", "tag=b tag=c n=2", "tag=b n=3", "tag=a n=4", "n=5", r#"{"tag":["b","\"}}"],"n":6}"#];
+    let packed = lines.map(|line| json!({"_entry": line}).to_string());
+    let packed = Vec::from_iter(packed.iter().map(String::as_str));
+    let streams = [stream(&json!({"app": "a"}), 0, &lines, &none), stream(&json!({"app": "p"}), 0, &packed, &none)];
+    server.push_streams(&streams).await?;
+    let browser = Browser::start(1440, 900).await?;
+    for query in ["{app=`a`} | decolorize", "{app=`a`} | line_format `{{__line__}}`", "{app=`p`} | unpack"] {
+        for (line, button, chip, summary, others) in [
+            ("n=2", "Filter for tag c", r#"tag="c""#, "1 line ", "5 lines"),
+            ("n=1", "Filter out tag b", r#"tag!="b""#, "2 lines", "4 lines"),
+            ("}}", r#"Filter for tag "}}"#, "tag=", "1 line ", "5 lines"),
+        ] {
+            open(&browser, &server, query).await?;
+            in_details(&browser, line, button).await?;
+            browser.shows(".chip.added", chip).await?;
+            browser.shows("#summary", summary).await?;
+            browser.click(".chip [aria-label^=Negate]", "").await?;
+            browser.shows("#summary", others).await?;
+        }
+        open(&browser, &server, query).await?;
+        in_details(&browser, "n=1", "Top values of tag").await?;
+        browser.shows("dialog", "b\t4").await?;
+    }
+    browser.has_no_problems().await?;
+
+    let parameters = [("query", "{app=`a`} | decolorize"), ("field", "tag"), ("value", "")];
+    let url = reqwest::Url::parse_with_params(&format!("{}/loki/api/v1/search/field", server.url()), parameters)?;
+    let refusal = skald_page_tests::client().get(url).send().await?.text().await?;
+    ensure!(refusal.contains("no filter finds an empty value"), "{refusal}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_context_line_offers_no_filter() -> Result<()> {
+    let server = Skald::start(&[]).await?;
+    server.push_streams(&[stream(&json!({"app": "a"}), 0, &["before n=1", "hit n=2"], &json!({}))]).await?;
+    let browser = Browser::start(1440, 900).await?;
+    open(&browser, &server, "{app=`a`} |= `hit` | context 1").await?;
+    browser.click("#lines .context .line", "before").await?;
+    browser.shows(".context .details", "Add column").await?;
+    browser.lists::<&str>(".context [aria-label^=Filter]", &[]).await?;
+    browser.click("#lines .line", "hit").await?;
+    browser.shows("[aria-label='Filter for n 2']", "").await
+}

@@ -2,6 +2,7 @@
 //!
 //! [`detected`], [`patterns`] and [`contrast`] send [`survey`] tasks. [`matching`] tells them when to read only a sample.
 
+mod changed_field;
 mod contrast;
 mod detected;
 mod matching;
@@ -16,6 +17,7 @@ mod survey;
 mod usage;
 mod volume;
 
+pub(crate) use changed_field::ChangedField;
 pub(crate) use contrast::{Contrast, ContrastRequest, Finding, run_contrast};
 pub(crate) use detected::{Detected, detect_fields, detected_labels};
 pub(crate) use metadata_hint::MetadataHint;

@@ -427,7 +427,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/query"}
         - {name: field, in: query, required: true, schema: {type: string}, description: "The name of a label or field in the result of the query."}
-        - {name: value, in: query, schema: {type: string}, description: "The value to filter for. It may be empty."}
+        - {name: value, in: query, schema: {type: string}, description: "The value to filter for. It may be empty, unless a stage changes the line."}
         - {name: in_line, in: query, schema: {type: boolean}, description: "`true` means the field in the text of lines, even if a stage creates a label of that name."}
       responses: {"200": {description: "`data.filter` has the stages that keep the lines with `value`. A count of `data.query` by `data.label` gives the lines of each such filter. `data.field` is the name of the field, without `_extracted` if it is stored.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"}', field: status, value: "500"}, status: 200}]

@@ -1,5 +1,6 @@
 // Details of an expanded line: its fields, each with actions.
 
+import { isMatch } from '../api/lines.js';
 import { copy, el } from '../base/dom.js';
 import { fieldsOf } from '../query/fields.js';
 import { precise } from '../time/time.js';
@@ -19,7 +20,8 @@ export function details(line, actions, link) {
   const bodies = Object.entries(GROUPS).map(([origin, title]) => {
     const fields = fieldsOf(line).filter((field) => field.origin === origin);
     const head = el('tr', null, el('th', { colspan: 3, scope: 'rowgroup' }, title));
-    return fields.length > 0 && el('tbody', null, head, ...fields.flatMap((field) => rows(field, actions)));
+    const all = fields.flatMap((field) => rows(field, actions, isMatch(line)));
+    return fields.length > 0 && el('tbody', null, head, ...all);
   });
   /** @param {string} title @param {() => string} text */
   const copier = (title, text) => {
@@ -49,8 +51,13 @@ export function asObject(line) {
   return { timestamp, line: line.text, labels: line.stream, metadata };
 }
 
-/** Returns a row for each value of a field. @param {import('../query/fields.js').Field} field @param {Actions} actions */
-function rows(field, actions) {
+/**
+ * Returns a row for each value of a field.
+ *
+ * @param {import('../query/fields.js').Field} field @param {Actions} actions
+ * @param {boolean} isTested false for a context line, which skips all filters
+ */
+function rows(field, actions, isTested) {
   const { name, values } = field;
   const isOwn = name.startsWith('__');
   /** @param {string} title @param {string} about @param {() => void} onclick */
@@ -63,7 +70,8 @@ function rows(field, actions) {
     ),
   ];
   return [...new Set(values)].map((value, at) => {
-    const canFilter = !isOwn && new TextEncoder().encode(JSON.stringify(value)).length <= FILTERED_BYTES_MAX;
+    const canFilter =
+      isTested && !isOwn && new TextEncoder().encode(JSON.stringify(value)).length <= FILTERED_BYTES_MAX;
     return el(
       'tr',
       null,

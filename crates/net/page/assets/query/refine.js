@@ -111,7 +111,7 @@ export function titleOf(filter) {
   if (filter === errorFilter(false) || filter === errorFilter(true)) return 'level is error or worse';
   const bars = tokens(filter).flatMap(({ text, start }) => (text === '|' ? [start] : []));
   const stages = [-1, ...bars].map((bar, at) => filter.slice(bar + 1, bars[at]).trim());
-  const [, label, name] = /\| (?:fields|label_format) (\w+)=(?:["`]\{\{\.|")([^"}]+)/.exec(filter) ?? [];
+  const [, label, name] = /\| (?:fields|label_format) (\w+)=(?:["`]\{\{\.|")([^"}[]+)/.exec(filter) ?? [];
   const isTest = (/** @type {string} */ stage) =>
     !/^$|^(fields|json|logfmt|drop|pattern|label_format)( |$)|^__error__/.test(stage);
   const readable = (/** @type {string} */ stage) => {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use serde_json::json;
-use skald_logql::{Expr, LogExpr, Resolved, Resolver, field_names};
+use skald_logql::{Expr, LogExpr, Resolver, field_names};
 use skald_model::is_label_name;
 use skald_wire::task::requested_range;
 
@@ -14,8 +14,9 @@ use crate::{
     engine::Engine,
     error::QueryError,
     explore::{
-        self, ContrastRequest, StreamSizes, VolumeRequest, count_index_stats, detect_fields, find_patterns,
-        list_all_values, list_labels_or_metadata, list_streams, list_values_in_lines, run_contrast, run_volume_query,
+        self, ChangedField, ContrastRequest, StreamSizes, VolumeRequest, count_index_stats, detect_fields,
+        find_patterns, list_all_values, list_labels_or_metadata, list_streams, list_values_in_lines, run_contrast,
+        run_volume_query,
     },
     http::{grafana::widen_instant, response},
     inner_query::resolve_log,
@@ -56,11 +57,17 @@ pub(super) async fn field(engine: &Engine, call: &Call) -> Result<Bytes, QueryEr
         let resolver = Resolver::of(&log);
         let is_in_line = params.get("in_line") == "true";
         let resolved = if is_in_line { resolver.resolve_in_line(&name) } else { resolver.resolve(&name, value) };
-        let (counted, label) = resolved.counted(&log);
-        let field = if let Resolved::Stored(field) = &resolved { field } else { &name };
+        let is_field = resolved == resolver.resolve_in_line(&name);
+        let field: &str = if is_field { field_names::merged(&name) } else { &name };
+        let changed = (is_field && resolver.changes_lines()).then(|| ChangedField::new(&log, field));
+        let (counted, label) = changed.as_ref().map_or_else(|| resolved.counted(&log), |it| it.counted(&log));
         let mut data = json!({"field": field, "query": counted.to_string(), "label": label});
         if let Some(value) = value {
-            data["filter"] = json!(resolved.filter(value));
+            let filter = match &changed {
+                Some(changed) => changed.filter(value)?,
+                None => resolved.filter(value),
+            };
+            data["filter"] = json!(filter);
         }
         Ok(json!({"status": "success", "data": data}).to_string().into_bytes())
     };
