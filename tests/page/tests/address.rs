@@ -36,6 +36,11 @@ async fn each_tab_keeps_and_shows_its_tenant() -> Result<()> {
     }
     browser.shows("#lines", "of shop").await?;
     ensure!(browser.value("document.documentElement.scrollWidth").await? == 390);
+    let tops = "[...document.querySelectorAll('.tools button:not(#tenant)')].map((it) => it.offsetTop)";
+    ensure!(browser.value(&format!("new Set({tops}).size")).await? == 1, "the buttons of the header wrap");
+    let is_beside = "const box = (css) => document.querySelector(css).getBoundingClientRect();
+        return box('#tenant').top === box('.editor').top && box('#tenant').left >= box('.editor').right;";
+    ensure!(browser.run(is_beside).await? == true, "the tenant is not beside the editor");
 
     browser.click("#tenant", "shop").await?;
     browser.run("document.querySelector(':popover-open #org').value = 'mail'").await?;

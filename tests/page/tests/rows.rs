@@ -137,6 +137,9 @@ async fn the_first_match_is_in_view() -> Result<()> {
     let in_text = lines.len();
     lines.push((filler, json!({"trace": "needle"})));
     push(&server, "a", lines.into_iter()).await?;
+    let far = "word ".repeat(200);
+    let coded = [format!("n=1 {far}code=1"), json!({"msg": far, "code": [7, 1]}).to_string()];
+    push(&server, "b", coded.into_iter().map(|text| (text, json!({})))).await?;
     server.push(&[("app", "needle")], &[(0, "only its label matches")]).await?;
     for width in [1440, 390] {
         let browser = Browser::start(width, 2000).await?;
@@ -144,6 +147,10 @@ async fn the_first_match_is_in_view() -> Result<()> {
             ("NEEDLE", "", in_text + 2),
             ("needle", "&columns=tag,msg", in_text + 2),
             ("{app=`a`} |~ `ne+dle|pin`", "&live=1", in_text),
+            ("{app=`a`} |~ `need(le|y)`", "", in_text),
+            ("{app=`a`} |~ `(?i)(pin|N(?:e)+(dl|[(|]))e?`", "", in_text),
+            ("{app=`a`} |> `<_>needle<_>`", "", 10),
+            (r#"code:="1""#, "", 2),
             // A row leaves out the key of the message.
             ("{app=`a`} |= `msg`", "", 10),
         ] {
@@ -174,10 +181,23 @@ async fn a_row_begins_with_the_message_and_omits_only_what_the_list_shows() -> R
         (r#"{"log":"level=warn msg=slow a=1 a=2\n","stream":"stderr","time":"2025-03-05T00:00:01Z"}"#, "slow  a=1 a=2"),
         ("2025-03-05 00:00:01 WARN ERROR is a word here", "ERROR is a word here"),
         ("time=00:00:35 msg=waited", "waited  time=00:00:35"),
+        ("msg=transfer t=1500000000 amount=5", "transfer  t=1500000000 amount=5"),
+        ("t=1500000000 ts=1741132795.5 msg=delayed", "delayed  t=1500000000"),
+        ("time=2025-03-05T05:30:01+05:30 msg=zoned", "zoned"),
+        ("time=2025-03-05T05:30:01Z msg=later", "later  time=2025-03-05T05:30:01Z"),
+        ("2025-03-04 16:00:01 local", "local"),
+        ("2025-03-04 16:07:01 earlier", "earlier  2025-03-04 16:07:01"),
+        ("Mar  5 00:00:01 today", "today"),
+        ("Mar  6 00:00:01 tomorrow", "tomorrow  Mar  6 00:00:01"),
+        ("2020-01-01T00:00:00Z stdout F replayed", "replayed  2020-01-01T00:00:00Z"),
     ];
     let (server, browser) = (Skald::start(&[]).await?, Browser::start(1440, 900).await?);
-    push(&server, "a", cases.iter().map(|(text, _)| ((*text).to_owned(), json!({})))).await?;
-    open(&browser, &server, "{app=`a`}", "").await?;
+    // The lines are of 2025-03-05 00:00:01 UTC.
+    let values =
+        cases.iter().zip(1_i64..).map(|((text, _), at)| json!([(1_741_132_801_000_001_000 - at).to_string(), text]));
+    server.push_values("a", &Vec::from_iter(values)).await?;
+    let range = "&from=1741132800000&to=1741136400000";
+    open(&browser, &server, "{app=`a`}", range).await?;
     browser.lists("#lines .text", &cases.map(|(_, row)| row)).await?;
 
     // The search also reads the address of a terminal's link.
@@ -186,7 +206,7 @@ async fn a_row_begins_with_the_message_and_omits_only_what_the_list_shows() -> R
     browser.shows("#lines mark", "report").await?;
 
     // A table cannot have a column for the text that is in no field.
-    open(&browser, &server, "{app=`a`} |~ `^level`", "&columns=msg").await?;
+    open(&browser, &server, "{app=`a`} |~ `^level`", &format!("{range}&columns=msg")).await?;
     browser.shows("#lines .cell", "payment  failed for order 77: card declined").await?;
     browser.shows("#lines .cell", "job done  warning: disk full").await
 }

@@ -20,6 +20,8 @@ pub(crate) const ON_DEMAND: &[&str] = &[
     "lines/surround.js",
     "views/patterns.js",
     "views/sidebar.js",
+    "views/top.js",
+    "views/trouble.js",
     "views/usage.js",
 ];
 
@@ -73,6 +75,7 @@ files![
     "lines/list.js",
     "lines/live.js",
     "lines/message.js",
+    "lines/moment.js",
     "lines/paint.js",
     "lines/progress.js",
     "lines/surround.js",

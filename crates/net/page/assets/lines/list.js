@@ -6,6 +6,7 @@ import { announce, el, show } from '../base/dom.js';
 import { hasStage } from '../base/logql.js';
 import { settings } from '../base/settings.js';
 import { searched } from '../query/marks.js';
+import { read } from '../query/state.js';
 import { clock } from '../time/time.js';
 import { messageOf } from './message.js';
 import { collapsed, excerpt, hasMatch, painted, plain } from './paint.js';
@@ -70,7 +71,7 @@ export class List {
 
   /** Replaces the lines. @param {Line[]} lines @param {string} query the one that has found them */
   set(lines, query) {
-    this.marked = searched(query);
+    this.marked = searched(query, read(location.search).stages);
     this.isFormatted = hasStage(query, 'line_format');
     this.open.clear();
     this.toggled = () => {};

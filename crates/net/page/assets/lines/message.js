@@ -4,6 +4,7 @@
 import { levelOf } from '../base/levels.js';
 import { fieldName } from '../query/fields.js';
 import { accessMembers, jsonMembers, textMembers } from './formats.js';
+import { isTimeOf, MONTHS } from './moment.js';
 import { plain } from './paint.js';
 
 /** @typedef {import('./formats.js').Member} Member */
@@ -31,14 +32,14 @@ const LEVEL_NAME = /^_*(level|levelname|lvl|l|severity|detected_level)(_extracte
 /** The levels that pino and Bunyan write as 10, 20 and so on. */
 const NUMBERED = ['trace', 'debug', 'info', 'warn', 'error', 'critical'];
 
-const MONTH = '(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)';
+const MONTH = `(?:${MONTHS.join('|')})`;
 const CLOCK = String.raw`\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z| ?[+-]\d\d:?\d\d| UTC)?`;
 const DATE = String.raw`\d{4}[-/]\d\d[-/]\d\d[T ]|(?:(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun) )?${MONTH} +\d\d? |\d\d/${MONTH}/\d{4}:`;
 
 /** A clock without a date may be a duration, so it is never left out. */
 const MOMENT = `(?:${DATE})${CLOCK}`;
 const TIME = new RegExp(String.raw`^(?:${MOMENT}|1\d{9}(?:\d{3}){0,3}(?:\.\d+)?|1\.\d+e\+?0?9)$`);
-const CRI = new RegExp(`^${MOMENT} std(?:out|err) [FP] `);
+const CRI = new RegExp(`^(${MOMENT}) std(?:out|err) [FP] `);
 
 /** The parts of a header. The group `moved` follows the message instead. */
 const HEADERS = [
@@ -58,8 +59,8 @@ const HEADERS = [
 const FILLING_MAX = 200;
 
 /** Returns whether a field only repeats the time or the level that the list shows. @param {Line} line @param {string} name @param {string} value */
-export function isShown({ level }, name, value) {
-  if (TIME_NAME.test(name)) return TIME.test(value);
+export function isShown({ level, ms }, name, value) {
+  if (TIME_NAME.test(name)) return TIME.test(value) && isTimeOf(ms, value);
   if (!LEVEL_NAME.test(name) || level === 'unknown') return false;
   // Some loggers number their levels, or shorten them.
   const isNumbered = value === `${NUMBERED.indexOf(level) + 1}0`;
@@ -68,12 +69,14 @@ export function isShown({ level }, name, value) {
 
 /** Returns the text within the wrapper of a container runtime, and the wrapper's further members. @param {Line} line */
 function unwrapped(line) {
-  const text = line.text.replace(CRI, '');
+  const [wrapper = '', time] = CRI.exec(line.text) ?? [];
+  const text = line.text.slice(wrapper.length);
+  const outer = time && !isTimeOf(line.ms, time) ? [{ key: '', value: '', text: time }] : [];
   const [log, ...others] = (text.startsWith('{"log":"') && jsonMembers(text)) || [];
-  if (!log) return { text, outer: [] };
+  if (!log) return { text, outer };
   const isWrapper = (/** @type {Member} */ { key, value }) =>
-    key === 'stream' ? /^std(out|err)$/.test(value) : key === 'time' && TIME.test(value);
-  return { text: log.value.trimEnd(), outer: others.filter((member) => !isWrapper(member)) };
+    key === 'stream' ? /^std(out|err)$/.test(value) : key === 'time' && isShown(line, key, value);
+  return { text: log.value.trimEnd(), outer: [...others.filter((member) => !isWrapper(member)), ...outer] };
 }
 
 /** Returns the message of a line, and all its other text. @param {Line} line */
@@ -87,7 +90,7 @@ export function messageOf(line) {
   if (!structured && place < 0) return withoutHeader(line, text, false, outer);
 
   // The list shows one time, so any further one stays.
-  const time = members.findIndex(({ value }, at) => TIME_NAME.test(names[at]) && TIME.test(value));
+  const time = members.findIndex(({ value }, at) => TIME_NAME.test(names[at]) && isShown(line, names[at], value));
   // A message without quotes goes on up to the next pair.
   const goesOn = !structured && members[place + 1]?.key === '' && !members[place].text.endsWith('"');
   const isOmitted = (/** @type {Member} */ { value }, /** @type {number} */ at) =>
@@ -140,7 +143,7 @@ function withoutHeader(line, text, hasTime, others) {
     const { time, level, moved = '' } = header?.groups ?? {};
     if (!header || (time && hasTime) || (level && levelOf({ level }) !== line.level)) break;
     hasTime ||= Boolean(time);
-    after.push(moved.trim());
+    after.push(moved.trim(), time && !isTimeOf(line.ms, time) ? time : '');
     message = message.slice(header[0].length);
   }
   // A line without a header keeps its colours.

@@ -5,7 +5,6 @@ import { notify } from '../frame/frame.js';
 import { filtersIn, negated, replaced, withAdded } from '../query/refine.js';
 import { columnsOf } from '../query/state.js';
 import { isPlain, withWords } from '../query/words.js';
-import { topValues } from '../views/top.js';
 
 /** @param {import('./page.js').Page} page @returns {import('../query/refine.js').Actions} */
 export function actionsOf(page) {
@@ -23,7 +22,7 @@ export function actionsOf(page) {
       resolve(field, value).then(({ filter }) => actions.addStages(isWanted ? filter : negated(filter)), fail),
     split: (name) => page.refine({ split: name, baseline: page.state.baseline, live: false }),
     top: (field) =>
-      resolve(field).then((found) => {
+      Promise.all([resolve(field), import('../views/top.js')]).then(([found, { topValues }]) => {
         const filter = (/** @type {string} */ value, /** @type {boolean} */ isWanted) =>
           actions.filter(field, value, isWanted);
         topValues(found.field, found.query, found.label, page.shownSpan(), filter);

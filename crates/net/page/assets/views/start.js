@@ -17,7 +17,6 @@ import { writeTime } from '../time/time.js';
 import { usageLink } from './more.js';
 import { dayUpTo } from './reasons.js';
 import { refusalNotes, refusalsLink, refusalsOverview } from './refusals.js';
-import { failingServices } from './trouble.js';
 
 /** Interval for polling an empty server. */
 const LOOK_MS = 2000;
@@ -48,6 +47,8 @@ export async function start(root, span, actions, signal) {
   const saved = savedSearches(actions.state, actions.go, signal);
   const alerts = alertsOverview(signal);
   if (!names.length) return nothing(root, span, [alerts, saved, ...findings], actions, signal);
+  const { failingServices } = await import('./trouble.js');
+  signal.throwIfAborted();
   const failing = names.includes('service_name') && failingServices(span, names, actions.open, signal);
   const order = ['service_name', 'app', 'namespace', 'job', 'host', 'env', 'container', 'level'];
   const rank = (/** @type {string} */ name) => (order.includes(name) ? order.indexOf(name) : order.length);
