@@ -176,7 +176,8 @@ impl Query {
 
     fn answer_of(&self, mut points: Vec<Point>) -> Answer {
         if matches!(self, Self::Series(..)) {
-            points.iter_mut().for_each(|point| point.value = 1.0);
+            // The query has the time of a row, but results have milliseconds.
+            points.iter_mut().for_each(|point| (point.time, point.value) = (point.time / 1_000_000 * 1_000_000, 1.0));
         }
         Answer::points(points)
     }
