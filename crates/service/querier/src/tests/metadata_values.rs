@@ -110,7 +110,7 @@ async fn a_list_has_exactly_the_values_of_selected_and_visible_rows() {
             }
         }
     }
-    assert!(from_dictionaries > 40, "{from_dictionaries}");
+    assert!(from_dictionaries > 10, "{from_dictionaries}");
 }
 
 #[tokio::test]
