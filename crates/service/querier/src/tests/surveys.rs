@@ -185,7 +185,7 @@ async fn each_value_of_a_name_in_metadata_and_in_the_line_counts_once_wherever_r
             let world = World::new(&Vec::from_iter((0..600).map(|i| (one(i), vec![location])))).await;
             let values = Question::Values(pb::ValuesRequest { only: Vec::new(), derives: false });
             let fields = run_query(&world, task(ALL, values)).await.values.into_iter().flat_map(|it| it.fields);
-            // The frontend adds up the renamed forms of a name, since one filter finds them all.
+            // One filter finds all renamed forms of a name, so the frontend takes them for one field.
             let renamed = fields.filter(|field| field.present.as_ref().unwrap().text.starts_with("app_extracted"));
             let mut counts = BTreeMap::new();
             for value in renamed.flat_map(|field| field.values) {
