@@ -19,8 +19,8 @@ use crate::{
     first_hour::{save_as, write_name},
 };
 
-const TIMEOUT: Duration = Duration::from_secs(60);
-const QUICK: &str = "-ruler.evaluation_interval=1s";
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const QUICK: &str = "-ruler.evaluation_interval=1s";
 const MINUTE_MS: i64 = 60_000;
 
 /// An alert on the app of the same name.
@@ -97,7 +97,7 @@ fn record(listener: TcpListener) -> Messages {
 }
 
 /// Sets the field of the dialog with this label. In a list, it chooses the option that is or has `text`.
-async fn set(browser: &Browser, label: &str, text: &str) -> Result<()> {
+pub(crate) async fn set(browser: &Browser, label: &str, text: &str) -> Result<()> {
     let script = format!(
         "((field, text) => {{
             const options = [...field?.options ?? []];
@@ -112,28 +112,28 @@ async fn set(browser: &Browser, label: &str, text: &str) -> Result<()> {
 }
 
 /// Returns the name, condition, threshold and window that the dialog shows, and its query.
-async fn shown(browser: &Browser) -> Result<(Value, String)> {
+pub(crate) async fn shown(browser: &Browser) -> Result<(Value, String)> {
     let script = "[...document.querySelectorAll('dialog :is(.name input, textarea, [type=number], select)')]
         .map((it) => it.selectedOptions?.[0].text ?? it.value)";
     let all = browser.value(script).await?;
     Ok((json!([all[0], all[2], all[3], all[4]]), all[1].as_str().context("a query")?.to_owned()))
 }
 
-async fn edit(browser: &Browser, name: &str) -> Result<()> {
+pub(crate) async fn edit(browser: &Browser, name: &str) -> Result<()> {
     browser.click(&format!("button[title='Edit {name}']"), "").await?;
     browser.shows("dialog", "Edit this alert").await
 }
 
 /// Saves and closes the dialog, and waits until the list is drawn anew.
-async fn finish_edit(browser: &Browser) -> Result<()> {
+pub(crate) async fn finish_edit(browser: &Browser) -> Result<()> {
     browser.click("dialog .submit button", "Save").await?;
     browser.shows(".naming", "Saved.").await?;
-    browser.run("document.querySelector('#rules h2').id = 'old'").await?;
+    browser.run("document.querySelector('.rule').id = 'old'").await?;
     browser.press(Key::Escape).await?;
-    browser.until("document.querySelector('#rules h2:not(#old)') !== null").await.map(drop)
+    browser.until("document.querySelector('#old') === null").await.map(drop)
 }
 
-async fn get(server: &Skald, path: &str) -> Result<Value> {
+pub(crate) async fn get(server: &Skald, path: &str) -> Result<Value> {
     Ok(client().get(format!("{}/{path}", server.url())).send().await?.json().await?)
 }
 
@@ -239,7 +239,7 @@ async fn so_it_does_with_two_rulers_and_an_alertmanager() -> Result<()> {
     Ok(())
 }
 
-async fn store(server: &Skald, group: Value) -> Result<()> {
+pub(crate) async fn store(server: &Skald, group: Value) -> Result<()> {
     let request = client().post(format!("{}/loki/api/v1/rules/searches", server.url()));
     request.body(group.to_string()).send().await?.error_for_status()?;
     Ok(())
@@ -290,7 +290,10 @@ async fn alerts_of_earlier_releases_are_edited_and_those_written_by_hand_are_not
     let mut rule = rule;
     rule["alert"] = json!("Renamed");
     rule["expr"] = json!(r#"((sum(count_over_time({app="a", team="b"}[30s])) or vector(0.000000)) < 200)"#);
-    rule["annotations"]["summary"] = json!(summary("below 200"));
+    rule["annotations"]["summary"] = json!(concat!(
+        r#"The value is {{ if or (ge $value 100000.0) (le $value -100000.0) }}{{ $value | printf "%.0f" }}"#,
+        r#"{{ else }}{{ $value | printf "%.6g" }}{{ end }}, below 200"#
+    ));
     let expect = json!({"name": "Renamed", "interval": "15s", "query_offset": "10s", "rules": [rule]});
     ensure!(stored[0]["name"] == "By hand" && stored[1] == expect && stored[2].is_null(), "{stored}");
     browser.has_no_problems().await

@@ -6,10 +6,14 @@ pub(crate) const HOME: &str = "index.html";
 /// The modules that the page imports on their first use.
 pub(crate) const ON_DEMAND: &[&str] = &[
     "alerts/alert.js",
+    "alerts/card.js",
     "alerts/condition.js",
+    "alerts/mute.js",
     "alerts/preview.js",
     "alerts/rules.js",
     "alerts/shape.js",
+    "alerts/store.js",
+    "alerts/unreadable.js",
     "api/position.js",
     "api/tail.js",
     "api/transports.js",
@@ -32,13 +36,17 @@ macro_rules! files {
 
 files![
     "alerts/alert.js",
+    "alerts/card.js",
     "alerts/condition.js",
+    "alerts/mute.js",
     "alerts/overview.js",
     "alerts/preview.js",
     "alerts/ruler.js",
     "alerts/rules.js",
     "alerts/saved.js",
     "alerts/shape.js",
+    "alerts/store.js",
+    "alerts/unreadable.js",
     "api/api.js",
     "api/counts.js",
     "api/lines.js",

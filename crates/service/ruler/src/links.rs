@@ -98,8 +98,10 @@ pub(crate) fn links_to_lines(rule: &Rule) -> bool {
 /// Records the place of an alert's `lines`, as the parameters of the web UI.
 pub(crate) fn record_place(alert: &mut AlertSample, lines: &LineQuery) {
     let query = lines.text.strip_suffix(DROP_ERRORS).unwrap_or(&lines.text);
+    // A count of 0 has no lines in its window, so its link shows the last ones before.
+    let start = if alert.value == 0.0 { lines.start - RANGE_MAX_MS * MILLISECOND_NS } else { lines.start };
     // Links have milliseconds. Rounding up keeps out a line at the very start of the window, which the rule does not count.
-    let [from, to] = [lines.start, lines.end].map(|ns| ((ns + MILLISECOND_NS - 1) / MILLISECOND_NS).to_string());
+    let [from, to] = [start, lines.end].map(|ns| ((ns + MILLISECOND_NS - 1) / MILLISECOND_NS).to_string());
     alert.annotations.insert(LINK_ANNOTATION.to_owned(), encode(&[("query", query), ("from", &from), ("to", &to)]));
 }
 
@@ -177,6 +179,19 @@ mod tests {
         let left: serde_json::Value = serde_json::from_str(&url.query_pairs().next().unwrap().1).unwrap();
         assert_eq!(left["queries"][0]["expr"], r#"{a="b"} | search "x&y""#);
         assert_eq!(left["range"], json!({"from": "1799999700001", "to": "1800000000001"}));
+    }
+
+    #[test]
+    fn the_link_of_a_silence_includes_the_day_before() {
+        let sample = skald_rules::Sample { labels: skald_model::Labels::empty(), value: 0.0 };
+        let expr = "(sum(count_over_time({a=`b`}[5m])) or vector(0)) == 0";
+        let lines = skald_rules::line_queries(expr, std::slice::from_ref(&sample), NOW_MS * MILLISECOND_NS).remove(0);
+        let mut alert = AlertSample { labels: sample.labels, annotations: [].into(), value: 0.0 };
+        record_place(&mut alert, &lines);
+        assert_eq!(
+            decode(&alert.annotations[LINK_ANNOTATION]).unwrap(),
+            [r#"{a="b"}"#, "1799913300001", "1800000000001"]
+        );
     }
 
     #[test]

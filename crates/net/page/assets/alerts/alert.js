@@ -5,18 +5,22 @@ import { checkbox, el, show } from '../base/dom.js';
 import { findsLines, quote } from '../base/logql.js';
 import { modal } from '../base/popup.js';
 import { duration } from '../time/time.js';
-import { groupOf, LINES, measured, narrowed, needsOneSeries, valuesFor, valuesOf } from './condition.js';
+import { LINES, measured, narrowed, needsOneSeries, SENTENCES, valuesFor, valuesOf } from './condition.js';
+import { keepMute } from './mute.js';
 import { Preview } from './preview.js';
-import { deleteAlert, NO_RECEIVER, SEARCHES, storedAlerts } from './ruler.js';
+import { NO_RECEIVER, SEARCHES } from './ruler.js';
 import { namingForm, report } from './saved.js';
 import { countIn, lengthOf, windowsIn, withWindows } from './shape.js';
+import { saveAlert, storedAlerts } from './store.js';
+import { skipsValues } from './unreadable.js';
 
 /** @typedef {import('./condition.js').Values} Values */
 /** @typedef {import('./ruler.js').StoredGroup} StoredGroup */
 
 const WINDOWS_MS = [1, 5, 15, 60, 360, 1440].map((minutes) => minutes * 60e3);
-const LINE_KINDS = { more: 'more lines than', none: 'no lines' };
-const METRIC_KINDS = { above: 'above', below: 'below' };
+
+/** The conditions that mean the same for lines and for a metric. @type {Record<string, string>} */
+const COUNTERPARTS = { more: 'above', above: 'more' };
 
 /** Pause in typing after which the preview runs. */
 const TYPING_MS = 300;
@@ -29,28 +33,35 @@ export function alertOn(query) {
   open(findsLines(query) ? 'Alert on this search' : 'Alert on this query', valuesFor(query));
 }
 
-/** @param {StoredGroup} group @param {Values} values @param {() => void} closed */
-export function editAlert(group, values, closed) {
-  open('Edit this alert', values, group).addEventListener('abort', closed);
+/**
+ * Edits an alert as it is stored now, since the list may be older.
+ *
+ * @param {string} name @param {import('./ruler.js').Mute | undefined} mute @param {() => void} closed
+ */
+export async function editAlert(name, mute, closed) {
+  const group = (await storedAlerts()).find((group) => group.name === name);
+  const values = group && valuesOf(group);
+  if (!values) return closed();
+  if (!document.querySelector('dialog')) open('Edit this alert', values, group, mute).addEventListener('abort', closed);
 }
 
-/** @param {string} title @param {Values} initial @param {StoredGroup} [edited] */
-function open(title, initial, edited) {
+/** @param {string} title @param {Values} initial @param {StoredGroup} [edited] @param {import('./ruler.js').Mute} [mute] */
+function open(title, initial, edited, mute) {
   const fields = new Fields(initial, () => draw(TYPING_MS));
   const picture = el('div', { id: 'preview' });
   const save = async (/** @type {string} */ name) => {
-    const stored = await storedAlerts();
-    const [before, replaced] = [edited?.name, name].map((own) => stored.find((group) => group.name === own));
-    if ([before, replaced].some((group) => group && !valuesOf(group)))
-      throw new Error('A rule of this name was written by hand, and is not changed here.');
-    const group = await groupOf(name, fields.values(), before ?? replaced);
-    await change('POST', ['rules', SEARCHES], JSON.stringify(group));
-    // In this order, a failure leaves two rules rather than none.
-    if (before && before.name !== name) await deleteAlert(before.name);
-    edited &&= group;
+    const former = edited?.name;
+    // From now on the dialog edits this alert, so that a corrected name leaves no second one.
+    edited = await saveAlert(name, fields.values(), edited);
+    if (!former || former === name) return 'Saved. It is listed under Rules and alerts.';
+    if (mute)
+      await keepMute({ namespace: SEARCHES, group: name, alert: name }, mute).catch((error) => {
+        throw new Error(`Saved, but no longer muted: ${error.message}`);
+      });
+    return `Saved. It replaces ${former}.`;
   };
   const names = async () => (await storedAlerts()).map(({ name }) => name);
-  const target = { names, save, done: 'Saved. It is listed under Rules and alerts.', name: edited?.name, isOwn: true };
+  const target = { names, save, name: edited?.name, isOwn: true };
   const form = namingForm(target, ...fields.elements, picture, fields.sharing.label);
   const { signal } = modal(title, [form, tester()]);
 
@@ -86,12 +97,15 @@ class Fields {
     /** @param {() => void} [first] */
     const onChange = (first) => () => {
       first?.();
-      this.arrange(this.values());
+      this.arrange();
       changed();
     };
     const oninput = onChange();
     this.query = el('textarea', { 'aria-label': 'Query', rows: 2, required: true, spellcheck: false, oninput }, query);
-    this.kind = el('select', { 'aria-label': 'Condition', oninput });
+    /** The user's last choices. They return once the query suits them again, as after it was cleared and typed anew. */
+    this.chosen = { kind: initial.kind, window: windowsIn(query)[0]?.ms || initial.window };
+    const chooseKind = () => (this.chosen.kind = this.values().kind);
+    this.kind = el('select', { 'aria-label': 'Condition', oninput: onChange(chooseKind) });
     this.threshold = el('input', { type: 'number', step: 'any', value: threshold, 'aria-label': 'Threshold', oninput });
     this.window = el('select', { 'aria-label': 'Window', oninput: onChange(() => this.applyWindow()) });
     this.series = el('select', { 'aria-label': 'Series', oninput: onChange(() => this.applySeries()) });
@@ -99,6 +113,7 @@ class Fields {
     this.within = el('span', null, ' within ', this.window);
     this.choice = el('p', null, 'Alert on ', this.series);
     this.gap = el('p', { class: 'quiet' }, 'Without lines this query may have no value, which ends the alert.');
+    this.skipping = el('p', { class: 'quiet' }, 'Lines whose value cannot be read as a number are left out.');
     this.sharing = checkbox(
       `Include the latest ${LINES} lines. The server’s receivers see them, as do all who may read this rule.`,
       hasLines,
@@ -110,8 +125,9 @@ class Fields {
       el('p', null, this.lead, this.kind, ' ', this.threshold, this.within),
       this.choice,
       this.gap,
+      this.skipping,
     ];
-    this.arrange(initial);
+    this.arrange();
   }
 
   /** @returns {Values} */
@@ -125,22 +141,26 @@ class Fields {
     };
   }
 
-  /** Shows the fields that suit the query and the condition. @param {Values} values */
-  arrange(values) {
-    const isLog = findsLines(values.query);
-    const lengths = [...new Set(windowsIn(values.query).map(({ ms }) => ms))];
+  /** Shows the fields that suit the query and the condition. */
+  arrange() {
+    const query = this.query.value;
+    const isLog = query.trim() ? findsLines(query) : this.chosen.kind in SENTENCES.lines.kinds;
+    const lengths = [...new Set(windowsIn(query).map(({ ms }) => ms))];
     const hasVariable = isLog || lengths.includes(NaN);
-    const window = hasVariable ? values.window : lengths[0] || values.window;
+    const window = (!hasVariable && lengths[0]) || this.chosen.window;
     const windows = [...WINDOWS_MS, window];
     setOptions(this.window, Object.fromEntries(windows.map((ms) => [ms, duration(ms)])), String(window));
-    setOptions(this.kind, isLog ? LINE_KINDS : METRIC_KINDS, values.kind);
-    this.lead.textContent = isLog ? 'Alert if there are ' : 'Alert for each series whose value is ';
+    const { lead, kinds } = isLog ? SENTENCES.lines : SENTENCES.metric;
+    const kind = [this.chosen.kind, COUNTERPARTS[this.chosen.kind]].find((it) => it in kinds) ?? '';
+    setOptions(this.kind, { ...(!kind && { '': '…' }), ...kinds }, kind);
+    this.lead.textContent = `${lead} `;
     this.within.hidden = !hasVariable && lengths.length !== 1;
     const current = this.values();
     this.threshold.hidden = current.kind === 'none';
     this.sharing.label.hidden = current.kind !== 'more';
     this.choice.hidden = !needsOneSeries(current);
     this.gap.hidden = current.kind !== 'below' || Boolean(countIn(measured(current)));
+    this.skipping.hidden = !skipsValues(measured(current));
     this.offer([]);
   }
 
@@ -156,6 +176,7 @@ class Fields {
   /** A query with fixed windows has the chosen one written into it. */
   applyWindow() {
     const { query, window } = this.values();
+    this.chosen.window = window;
     if (windowsIn(query).every(({ ms }) => ms)) this.query.value = withWindows(query, () => `[${duration(window)}]`);
   }
 

@@ -18,11 +18,12 @@ import {
   withOperands,
   withWindows,
 } from './shape.js';
+import { tolerant, withoutTolerance } from './unreadable.js';
 
 /**
  * @typedef {object} Values
  * @property {string} query
- * @property {'more' | 'none' | 'above' | 'below'} kind the first two are for log queries
+ * @property {'more' | 'none' | 'above' | 'below' | ''} kind the first two are for log queries
  * @property {number} threshold
  * @property {number} window milliseconds. In a metric query it replaces the variables.
  * @property {boolean} hasLines whether an alert of the kind `more` carries its latest lines
@@ -32,6 +33,17 @@ import {
 
 const WINDOW_MS = 300e3;
 const SECOND_MS = 1000;
+
+/** The conditions of a log query and of a metric query, as they continue the `lead`. */
+export const SENTENCES = {
+  lines: { lead: 'Alert if there are', kinds: { more: 'more lines than', none: 'no lines' } },
+  metric: { lead: 'Alert for each series whose value is', kinds: { above: 'above', below: 'below' } },
+};
+
+/** Templates that print the value. From a million on, `%g` and a bare `$value` have an exponent. */
+const COUNT = '{{ $value | printf "%.0f" }}';
+const FRACTION = '{{ $value | printf "%.6g" }}';
+const NUMBER = `{{ if or (ge $value 100000.0) (le $value -100000.0) }}${COUNT}{{ else }}${FRACTION}{{ end }}`;
 
 /** Number of lines that an alert carries. */
 export const LINES = 3;
@@ -49,10 +61,21 @@ export function valuesOf({ name, rules }) {
   if (rules.length !== 1 || rules[0].alert !== name) return undefined;
   const { expr, annotations: { summary, lines } = {} } = rules[0];
   const values = [asLines(oneLine(expr)), asMetric(oneLine(expr))].find(
-    (values) => values && summaryOf(values) === summary,
+    // Alerts that were saved up to 1.4 have the second summary.
+    (values) => values && [summaryOf(values), summaryOf(values, '{{ $value }}', FRACTION)].includes(summary ?? ''),
   );
   const hasOwnLines = lines !== undefined && (lines !== LINES_TEMPLATE || values?.kind !== 'more');
   return values && !hasOwnLines ? { ...values, hasLines: values.kind !== 'more' || lines !== undefined } : undefined;
+}
+
+/** Returns the condition in the words of the dialog. @param {Values} values */
+export function sentenceOf(values) {
+  const { kind, threshold, nested = [] } = values;
+  const { lead, kinds } = findsLines(values.query) ? SENTENCES.lines : SENTENCES.metric;
+  const name = /** @type {Record<string, string>} */ (kinds)[kind];
+  const condition = [kind === 'none' ? name : `${name} ${threshold}`, ...nested].join(' and ');
+  const [window, other] = new Set(windowsIn(measured(values)).map(({ ms }) => ms));
+  return `${lead} ${condition}${window && !other ? ` within ${duration(window)}` : ''}`;
 }
 
 /** Reads a comparison of what `counting` returns. @param {string} expr @returns {Values | undefined} */
@@ -76,7 +99,7 @@ function asMetric(expr) {
   if ((name !== '>' && name !== '<') || Number.isNaN(threshold)) return undefined;
   const inner = asMetric(left);
   return {
-    query: inner?.query ?? withoutZeros(left),
+    query: inner?.query ?? withoutTolerance(withoutZeros(left)),
     kind: name === '>' ? 'above' : 'below',
     threshold,
     window: WINDOW_MS,
@@ -137,7 +160,9 @@ function summed(query) {
 /** Returns the rule's expression, and the part that it compares. Throws why there is none. @param {Values} values */
 export function expressionOf(values) {
   const { kind, threshold } = values;
-  const query = measured(values);
+  const query = tolerant(measured(values));
+  if (!values.query.trim()) throw new Error('Enter a query.');
+  if (!kind) throw new Error('Choose a condition that suits this query.');
   if (Number.isNaN(threshold) && kind !== 'none') throw new Error('Enter a threshold.');
   if (kind === 'more' && threshold < 0) throw new Error('A number of lines cannot be negative.');
   if (comparison(query)) throw new Error('Remove the comparison from the query, and set it as the condition.');
@@ -163,10 +188,10 @@ function longestInterval(query) {
 }
 
 /** Annotations are templates, so neither the name nor the query goes into one. @param {Values} values */
-function summaryOf({ kind, threshold, window }) {
+function summaryOf({ kind, threshold, window }, count = COUNT, number = NUMBER) {
   if (kind === 'none') return `No lines within ${duration(window)}`;
-  if (kind === 'more') return `Lines within ${duration(window)}: {{ $value }}, more than ${threshold}`;
-  return `The value is {{ $value | printf "%.6g" }}, ${kind} ${threshold}`;
+  if (kind === 'more') return `Lines within ${duration(window)}: ${count}, more than ${threshold}`;
+  return `The value is ${number}, ${kind} ${threshold}`;
 }
 
 /**
@@ -186,7 +211,7 @@ export async function groupOf(name, values, before) {
   const interval = duration(Math.min(longestInterval(expr), chosen || Math.ceil(seconds * SECOND_MS) || Infinity));
   const { lines: _, ...kept } = before?.rules[0].annotations ?? {};
   const annotations = {
-    ...(values.kind !== 'none' && { [LINK]: 'lines' }),
+    [LINK]: 'lines',
     ...kept,
     ...(values.kind === 'more' && values.hasLines && { lines: LINES_TEMPLATE }),
     summary: summaryOf(values),

@@ -5,7 +5,7 @@ import { pageAddress } from '../base/address.js';
 import { el, show } from '../base/dom.js';
 import { count } from '../base/numbers.js';
 import { writeTime } from '../time/time.js';
-import { deliveryProblems, failure, LINK, receiverProblems } from './ruler.js';
+import { deliveryProblems, failure, LINK, mutedText, receiverProblems, receivers } from './ruler.js';
 
 const MINUTE_MS = 60e3;
 const LISTED_MAX = 5;
@@ -18,13 +18,14 @@ export function alertsOverview(signal) {
     /** @type {import('./ruler.js').Listing} */
     const { groups, deliveries = [] } = (await ask('prometheus/api/v1/rules', {}, signal)).data;
     const rules = groups.flatMap((group) => group.rules);
-    const ofDelivery = [...(await receiverProblems(groups, signal)), ...deliveries.flatMap(deliveryProblems)];
+    const ofDelivery = [...receiverProblems(await receivers(groups, signal)), ...deliveries.flatMap(deliveryProblems)];
     const ofRules = rules.filter(({ health }) => health === 'err').map((it) => `${it.name} fails: ${it.lastError}`);
     const problems = [...ofDelivery, ...ofRules].map((text) =>
       el('li', { class: 'broken' }, el('span', null, text), el('a', { href: pageAddress(RULES) }, 'Rules and alerts')),
     );
-    const firing = rules.flatMap(({ alerts }) => alerts ?? []).filter(({ state }) => state === 'firing');
-    firing.sort((a, b) => Date.parse(b.activeAt) - Date.parse(a.activeAt));
+    const alerts = rules.flatMap(({ alerts, mute }) => (alerts ?? []).map((alert) => ({ ...alert, mute })));
+    const firing = alerts.filter(({ state }) => state === 'firing');
+    firing.sort((a, b) => Number(!b.mute) - Number(!a.mute) || Date.parse(b.activeAt) - Date.parse(a.activeAt));
     const items = firing.slice(0, LISTED_MAX).map(item);
     show(
       root,
@@ -36,12 +37,19 @@ export function alertsOverview(signal) {
   return root;
 }
 
-/** @param {import('./ruler.js').Alert} alert */
-function item({ labels: { alertname, ...labels }, annotations, activeAt }) {
+/** @param {import('./ruler.js').Alert & { mute?: import('./ruler.js').Mute }} alert */
+function item({ labels: { alertname, ...labels }, annotations, activeAt, mute }) {
   const href = pageAddress(annotations[LINK]?.startsWith('query=') ? annotations[LINK] : RULES);
   const text = [annotations.summary, Object.values(labels).join(', ')].filter(Boolean).join(' · ');
   const since = writeTime(Math.floor(Date.parse(activeAt) / MINUTE_MS) * MINUTE_MS);
-  return el('li', null, el('a', { href }, alertname), ' ', text, el('small', null, `since ${since}`));
+  return el(
+    'li',
+    null,
+    el('a', { href }, alertname),
+    ' ',
+    text,
+    el('small', null, `since ${since}`, mute && ` · ${mutedText(mute)}`),
+  );
 }
 
 /** @param {string} title @param {HTMLElement[]} items @param {number} total */

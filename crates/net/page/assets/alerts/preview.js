@@ -2,7 +2,7 @@
 
 import { ask, nanos } from '../api/api.js';
 import { el, svg } from '../base/dom.js';
-import { several, short } from '../base/numbers.js';
+import { exact, several } from '../base/numbers.js';
 import { now } from '../time/now.js';
 import { duration, writeTime } from '../time/time.js';
 import { expressionOf, shortestWindow } from './condition.js';
@@ -85,14 +85,7 @@ export class Preview {
     const worst = (/** @type {number[]} */ all) =>
       all.filter(Number.isFinite).reduce((a, b) => (Number.isNaN(a) || isLow === b < a ? b : a), NaN);
     const heights = times.map((time) => worst(series.map(({ points }) => points.get(time) ?? NaN)));
-    const most = Math.max(...heights.map((height) => height || 0));
-    const bars = times.map((time, x) => {
-      const height = isLow && firing.has(time) ? 1 : heights[x] / most;
-      // A single step is narrower than a pixel.
-      const width = firing.has(time) ? times.length / 300 : 1;
-      const place = { x: Math.max(0, x + 1 - width), y: 1 - height, width, height };
-      return height > 0 && svg('rect', { class: firing.has(time) ? 'error' : 'info', ...place });
-    });
+    const threshold = values.kind === 'none' ? undefined : values.threshold;
     const length = past.length * step > DAY_MS - step ? 'day' : duration(past.length * step);
     const starts = times.filter((time, at) => firing.has(time) && !firing.has(times[at - 1]));
     const listed = starts.slice(-LISTED_MAX).map((time) => writeTime(Math.floor(clock(time) / 1000) * 1000));
@@ -102,16 +95,51 @@ export class Preview {
     const extreme = worst(heights);
     const remark = Number.isNaN(extreme)
       ? 'It had no value.'
-      : `The ${isLow ? 'lowest' : 'highest'} value was ${short(extreme)}.`;
+      : `The ${isLow ? 'lowest' : 'highest'} value was ${exact(extreme)}.`;
     return [
-      svg('svg', { viewBox: `0 0 ${times.length} 1`, preserveAspectRatio: 'none', 'aria-hidden': true }, ...bars),
+      chart(
+        heights,
+        times.map((time) => firing.has(time)),
+        threshold,
+      ),
       el(
         'div',
         { class: 'span', 'aria-hidden': true },
         el('small', null, writeTime(past[0])),
+        threshold !== undefined && el('small', { class: 'threshold' }, `threshold ${exact(threshold)}`),
         el('small', null, 'now'),
       ),
       el('p', null, firing.has(NOW) && el('b', null, 'It would fire now. '), `${history} ${remark}`),
     ];
   }
+}
+
+/**
+ * Draws the values as bars from zero, the threshold as a line, and the steps in which the rule fires as bands.
+ *
+ * @param {number[]} values @param {boolean[]} firing @param {number | undefined} threshold
+ */
+function chart(values, firing, threshold) {
+  const all = [0, threshold ?? 0, ...values.filter(Number.isFinite)];
+  const [low, high] = [Math.min(...all), Math.max(...all)];
+  const y = (/** @type {number} */ value) => 1 - (value - low) / (high - low || 1);
+  const place = (/** @type {number} */ at) => {
+    // A single step is narrower than a pixel.
+    const width = firing[at] ? values.length / 300 : values.length / 700;
+    return { x: Math.max(0, at + 1 - width), width };
+  };
+  const bands = firing.map((fires, at) => fires && svg('rect', { ...place(at), height: 1 }));
+  const bars = (/** @type {boolean} */ fires) =>
+    values.map((value, at) => {
+      const [top, bottom] = [y(Math.max(0, value)), y(Math.min(0, value))];
+      return firing[at] === fires && bottom > top && svg('rect', { ...place(at), y: top, height: bottom - top });
+    });
+  return svg(
+    'svg',
+    { viewBox: `0 0 ${values.length} 1`, preserveAspectRatio: 'none', 'aria-hidden': true },
+    svg('g', { class: 'error bands' }, ...bands),
+    svg('g', { class: 'info' }, ...bars(false)),
+    svg('g', { class: 'error' }, ...bars(true)),
+    threshold !== undefined && svg('line', { x2: values.length, y1: y(threshold), y2: y(threshold) }),
+  );
 }

@@ -1,6 +1,6 @@
 // What the start page, the list of rules and the dialog of an alert know about the ruler.
 
-import { ask, change, hasCode } from '../api/api.js';
+import { ask } from '../api/api.js';
 import { pageAddress } from '../base/address.js';
 import { el } from '../base/dom.js';
 import { several } from '../base/numbers.js';
@@ -8,12 +8,18 @@ import { writeTime } from '../time/time.js';
 
 /** @typedef {Record<string, string>} Pairs */
 /** @typedef {{ labels: Pairs, annotations: Pairs, state: string, activeAt: string, value: string }} Alert */
+/** @typedef {{ by?: string, until: string }} Mute */
+/** @typedef {{ time: string, state: string }} StateChange */
 /**
  * @typedef {object} Rule
  * @property {string} name
  * @property {string} query
  * @property {string} [state] missing in a recording rule
  * @property {number} [duration]
+ * @property {Pairs} [annotations]
+ * @property {Mute} [mute]
+ * @property {StateChange[]} [stateChanges] the newest first
+ * @property {{ time: string, error: string }} [lastFailure] within the last day
  * @property {Alert[]} [alerts]
  * @property {string} health
  * @property {string} lastError
@@ -24,7 +30,7 @@ import { writeTime } from '../time/time.js';
 /** @typedef {{ alert: string, messages: number, time: string }} GivenUp */
 /** @typedef {{ receiver: string, accepted: boolean, result: string, time: string, waiting?: number, given_up?: GivenUp[] }} Delivery */
 /** @typedef {{ groups: Group[], deliveries?: Delivery[] }} Listing */
-/** @typedef {{ name: string, interval?: string, rules: { alert?: string, expr: string, for?: string, annotations?: Pairs }[] }} StoredGroup */
+/** @typedef {{ name: string, version?: string, interval?: string, rules: { alert?: string, expr: string, for?: string, annotations?: Pairs }[] }} StoredGroup */
 
 /** Reasons for the statuses that a retry does not change. @type {Record<number, string>} */
 export const REFUSALS = {
@@ -42,21 +48,6 @@ export const LINK = '__link__';
 export const NO_RECEIVER =
   'Alerts reach nobody, until the server has ruler.webhook_url or ruler.alertmanager_url. They are only listed here.';
 
-/** Returns the groups in `SEARCHES` as they are stored. A ruler may still run an earlier version. @returns {Promise<StoredGroup[]>} */
-export async function storedAlerts() {
-  try {
-    return (await ask(`loki/api/v1/rules/${SEARCHES}`, { format: 'json' }))[SEARCHES];
-  } catch (error) {
-    if (hasCode(error, 'no_rule_groups')) return [];
-    throw error instanceof SyntaxError ? new Error('The ruler is being upgraded. Try again afterwards.') : error;
-  }
-}
-
-/** A path cannot have the names `.` and `..`. @param {string} group */
-export function deleteAlert(group) {
-  return change('DELETE', ['rules', SEARCHES, group.replace(/^\.\.?$/, '(dots)')], undefined, { group });
-}
-
 /** Says that a list could not be loaded, unless the server or the user has none. @param {string} subject @param {import('../api/api.js').ApiError} error */
 export function failure(subject, error) {
   return (
@@ -64,12 +55,23 @@ export function failure(subject, error) {
   );
 }
 
-/** Says if alerting rules have no receiver. @param {Group[]} groups @param {AbortSignal} signal */
-export async function receiverProblems(groups, signal) {
-  if (!groups.some((group) => group.rules.some(({ state }) => state))) return [];
+/** @typedef {{ has_receivers?: boolean, has_webhook?: boolean }} Receivers */
+
+/** Returns what is known of the receivers, if there are alerting rules. @param {Group[]} groups @param {AbortSignal} signal @returns {Promise<Receivers>} */
+export async function receivers(groups, signal) {
+  if (!groups.some((group) => group.rules.some(({ state }) => state))) return {};
   // The rules are of use without this answer.
-  const answer = await ask('loki/api/v1/alerts/test', {}, signal).catch(() => ({}));
-  return answer.has_receivers === false ? [NO_RECEIVER] : [];
+  return ask('loki/api/v1/alerts/test', {}, signal).catch(() => ({}));
+}
+
+/** @param {Receivers} known */
+export function receiverProblems(known) {
+  return known.has_receivers === false ? [NO_RECEIVER] : [];
+}
+
+/** @param {Mute} mute */
+export function mutedText({ by, until }) {
+  return `Muted${by ? ` by ${by}` : ''} until ${toSecond(Date.parse(until))}`;
 }
 
 /** Describes the messages that a receiver has not got. @param {Delivery} delivery */

@@ -1,63 +1,95 @@
-// The tenant's rules with their alerts, the most urgent first.
+// The tenant's rules with their alerts, the most urgent first. The list keeps itself up to date.
 
 import { ApiError, ask } from '../api/api.js';
-import { pageAddress } from '../base/address.js';
-import { deleter, el, show, table } from '../base/dom.js';
-import { quote } from '../base/logql.js';
-import { count, several, short } from '../base/numbers.js';
+import { deleter, el, show } from '../base/dom.js';
+import { count, several } from '../base/numbers.js';
 import { reveal } from '../frame/frame.js';
 import { skaldctl } from '../frame/notices.js';
 import { isAboutTenant, mayChangeRules } from '../frame/tenants.js';
-import { duration } from '../time/time.js';
 import { editAlert } from './alert.js';
+import { card } from './card.js';
 import { valuesOf } from './condition.js';
-import {
-  deleteAlert,
-  deliveryProblems,
-  LINK,
-  lastDelivery,
-  REFUSALS,
-  receiverProblems,
-  SEARCHES,
-  storedAlerts,
-  toSecond,
-} from './ruler.js';
+import { muteButtons } from './mute.js';
+import { deliveryProblems, lastDelivery, REFUSALS, receiverProblems, receivers, SEARCHES } from './ruler.js';
+import { deleteAlert, storedAlerts } from './store.js';
 
-/** @typedef {import('./ruler.js').Alert} Alert */
+/** @typedef {import('../base/dom.js').Child} Child */
 /** @typedef {import('./ruler.js').Group} Group */
-/** @typedef {import('./ruler.js').Listing} Listing */
 /** @typedef {import('./ruler.js').Rule} Rule */
 
-/** Alerts that are listed for one rule. A storm can have thousands. */
-const ALERTS_MAX = 50;
+const REFRESH_MS = 15e3;
 
 /** States of a rule, the most urgent first. */
 const STATES = ['firing', 'failing', 'pending', 'unknown', 'inactive', 'recording'];
 
-/** @param {HTMLElement} root @param {() => void} again @param {AbortSignal} signal */
-export async function rules(root, again, signal) {
+/** @param {HTMLElement} root @param {AbortSignal} signal */
+export async function rules(root, signal) {
   if (signal.aborted) return;
   show(root);
   reveal('rules');
   const title = el('h2', null, 'Rules and alerts');
-  /** @type {Listing} */
-  let data;
+  const stale = el('p', { class: 'problem', role: 'status', hidden: true });
+  const isInUse = () => document.querySelector(':popover-open, dialog') || getSelection()?.type === 'Range';
+  let newest = 0;
+  /** @param {boolean} [isTimer] a timer must take nothing from under the user's hands */
+  const draw = async (isTimer) => {
+    const own = ++newest;
+    const content = await list(() => refresh(), signal);
+    if (signal.aborted || own !== newest || (isTimer && isInUse())) return;
+    stale.hidden = true;
+    keepingFocus(root, () => show(root, title, stale, ...content));
+  };
+  /** @param {boolean} [isTimer] */
+  const refresh = (isTimer) =>
+    draw(isTimer).catch((error) => {
+      stale.hidden = false;
+      show(stale, `This list is out of date: ${error.message}`);
+    });
   try {
-    data = (await ask('prometheus/api/v1/rules', {}, signal)).data;
+    await draw();
   } catch (error) {
     if (!(error instanceof ApiError) || !(error.status in REFUSALS) || isAboutTenant(error)) throw error;
     return show(root, title, el('p', { class: 'problem' }, REFUSALS[error.status]));
   }
-  const { groups, deliveries = [] } = data;
-  const [unheard, toolsOf] = await Promise.all([receiverProblems(groups, signal), tools(groups, again)]);
   if (signal.aborted) return;
+  // Without the wait, a slow ruler would have each answer overtaken by the next request.
+  let isWaiting = false;
+  const tick = async () => {
+    if (document.hidden || isWaiting) return;
+    isWaiting = true;
+    await refresh(true);
+    isWaiting = false;
+  };
+  const timer = setInterval(tick, REFRESH_MS);
+  signal.addEventListener('abort', () => clearInterval(timer));
+  document.addEventListener('visibilitychange', tick, { signal });
+}
+
+/** Gives the focus to the successor of the element that `redraw` replaces. @param {HTMLElement} root @param {() => void} redraw */
+function keepingFocus(root, redraw) {
+  const focused = root.contains(document.activeElement) ? document.activeElement : null;
+  redraw();
+  const keyOf = (/** @type {Element} */ it) => it.getAttribute('title') ?? it.getAttribute('href') ?? it.textContent;
+  const all = /** @type {NodeListOf<HTMLElement>} */ (root.querySelectorAll('a, button, [tabindex]'));
+  if (focused) [...all].find((it) => keyOf(it) === keyOf(focused))?.focus({ preventScroll: true });
+}
+
+/** @param {() => void} changed @param {AbortSignal} signal @returns {Promise<Child[]>} */
+async function list(changed, signal) {
+  /** @type {import('./ruler.js').Listing} */
+  const { groups, deliveries = [] } = (await ask('prometheus/api/v1/rules', {}, signal)).data;
+  const known = await receivers(groups, signal);
+  const toolsOf = await tools(groups, Boolean(known.has_webhook), changed);
   const all = groups.flatMap((group) => group.rules.map((rule) => ({ group, rule, state: stateOf(rule) })));
-  all.sort((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
-  const counts = STATES.map((state) => ({ state, n: all.filter((one) => one.state === state).length }));
-  const summary = counts.filter(({ n }) => n > 0).map(({ state, n }) => `${count(n)} ${state}`);
-  show(
-    root,
-    title,
+  all.sort((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state) || byUrgency(a.rule, b.rule));
+  const counts = [
+    ...STATES.map((name) => ({ name, n: all.filter(({ state }) => state === name).length })),
+    { name: 'muted', n: all.filter(({ rule }) => rule.mute).length },
+    { name: 'failed in the last day', n: all.filter(({ rule }) => rule.lastFailure && !rule.lastError).length },
+  ];
+  const summary = counts.filter(({ n }) => n > 0).map(({ name, n }) => `${count(n)} ${name}`);
+  const problems = [...receiverProblems(known), ...deliveries.flatMap(deliveryProblems)];
+  return [
     el(
       'p',
       null,
@@ -65,34 +97,37 @@ export async function rules(root, again, signal) {
         ? `${several(all.length, 'rule')}: ${summary.join(', ')} `
         : 'No rules yet. Choose Alert above the lines of a search, or use ',
       !all.length && el('code', null, `${await skaldctl(signal)} rules push FILE`),
-      el('button', { onclick: again }, 'Refresh'),
+      el('button', { onclick: changed }, 'Refresh'),
     ),
-    ...[...unheard, ...deliveries.flatMap(deliveryProblems)].map((text) => el('p', { class: 'problem' }, text)),
+    ...problems.map((text) => el('p', { class: 'problem' }, text)),
     ...deliveries.map((it) => it.accepted && !it.waiting && el('p', { class: 'quiet' }, lastDelivery(it))),
-    ...all.map(({ group, rule, state }) => card(group, rule, state, toolsOf(group))),
-  );
+    ...all.map(({ group, rule, state }) => card(group, rule, state, toolsOf(group, rule))),
+  ];
 }
 
 /**
- * Returns what a group's card adds to its title: *Edit* if the dialog has saved it, and *Delete*.
+ * Returns the buttons of a rule: *Mute*, *Edit* if the dialog has saved it, and *Delete*.
  *
- * @param {Group[]} groups @param {() => void} again
- * @returns {Promise<(group: Group) => import('../base/dom.js').Child[]>}
+ * @param {Group[]} groups @param {boolean} hasWebhook @param {() => void} changed
+ * @returns {Promise<(group: Group, rule: Rule) => Child[]>}
  */
-async function tools(groups, again) {
-  if (!groups.some(({ file }) => file === SEARCHES) || !(await mayChangeRules())) return () => [];
+async function tools(groups, hasWebhook, changed) {
+  if (!groups.length || !(await mayChangeRules())) return () => [];
   // The list is of use without the store.
-  const stored = await storedAlerts().catch(() => []);
-  return ({ file, name, rules }) => {
-    if (file !== SEARCHES || rules.length !== 1) return [];
+  const stored = groups.some(({ file }) => file === SEARCHES) ? await storedAlerts().catch(() => []) : [];
+  return ({ file, name, rules }, rule) => {
+    const target = { namespace: file, group: name, alert: rule.name };
+    const muting = rule.state && (hasWebhook || rule.mute) ? muteButtons(target, Boolean(rule.mute), changed) : [];
+    if (file !== SEARCHES || rules.length !== 1) return muting;
     const group = stored.find((group) => group.name === name);
-    const values = group && valuesOf(group);
-    const edit =
-      values && el('button', { title: `Edit ${name}`, onclick: () => editAlert(group, values, again) }, 'Edit');
+    const problem = el('span', { class: 'problem', role: 'status' });
+    const onclick = () => editAlert(name, rule.mute, changed).catch((error) => show(problem, error.message));
     return [
-      edit && el('span', { class: 'do' }, edit),
-      deleter(name, () => deleteAlert(name).then(again)),
-      group && group.rules[0]?.expr !== rules[0].query && el('small', null, ' A change takes effect within a minute.'),
+      group && group.rules[0]?.expr !== rule.query && el('small', null, 'A change takes effect within a minute.'),
+      ...muting,
+      group && valuesOf(group) && el('button', { title: `Edit ${name}`, onclick }, 'Edit'),
+      deleter(name, () => deleteAlert(group ?? { name }).then(changed)),
+      problem,
     ];
   };
 }
@@ -103,48 +138,10 @@ function stateOf({ state = 'recording', health }) {
   return health === 'err' ? 'failing' : 'unknown';
 }
 
-/** @param {Group} group @param {Rule} rule @param {string} state @param {import('../base/dom.js').Child[]} tools */
-function card(group, rule, state, tools) {
-  const alerts = (rule.alerts ?? []).toSorted((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
-  const evaluated = Date.parse(rule.lastEvaluation);
-  const facts = [
-    `${group.file} / ${group.name}`,
-    `every ${duration(group.interval * 1000)}`,
-    rule.duration && `for ${duration(rule.duration * 1000)}`,
-    evaluated > 0 ? `evaluated ${toSecond(evaluated)}` : 'not evaluated yet',
-  ];
-  return el(
-    'article',
-    { class: `rule ${state}` },
-    el('h3', null, el('span', { class: 'state' }, state), ' ', rule.name, ...tools),
-    el('a', { href: pageAddress({ query: rule.query.trim() }) }, el('code', null, rule.query.trim())),
-    el('p', { class: 'quiet' }, facts.filter(Boolean).join(' · ')),
-    rule.lastError && el('p', { class: 'problem' }, rule.lastError),
-    rule.warning && el('p', { class: 'problem' }, `Warning: ${rule.warning}`),
-    alerts.length > 0 &&
-      el(
-        'div',
-        { class: 'alerts', tabindex: 0 },
-        table(['Alert', 'State', 'Since', 'Value'], alerts.slice(0, ALERTS_MAX).map(row)),
-      ),
-    alerts.length > ALERTS_MAX && el('p', { class: 'quiet' }, `and ${count(alerts.length - ALERTS_MAX)} more`),
-  );
-}
-
-/** @param {Alert} alert */
-function row({ labels, annotations, state, activeAt, value }) {
-  const own = Object.entries(labels).filter(([name]) => name !== 'alertname');
-  const { [LINK]: place, ...texts } = annotations;
-  const description = el(
-    'div',
-    null,
-    own.length > 0 && el('code', null, `{${own.map(([name, text]) => `${name}=${quote(text)}`).join(', ')}}`),
-    ...Object.entries(texts)
-      .sort(([a], [b]) => Number(b === 'summary') - Number(a === 'summary'))
-      .map(([name, text]) =>
-        el('p', null, el('small', null, `${name}: `), name === 'lines' ? el('code', null, text.trimEnd()) : text),
-      ),
-    place?.startsWith('query=') && el('p', null, el('a', { href: pageAddress(place) }, 'Show the lines')),
-  );
-  return [description, state, toSecond(Date.parse(activeAt)), value.endsWith('Inf') ? value : short(Number(value))];
+/** Orders the rules of one state: muted ones last, and before them those to which something happened last. @param {Rule} a @param {Rule} b */
+function byUrgency(a, b) {
+  const latest = (/** @type {Rule} */ { stateChanges, lastFailure }) =>
+    Math.max(...[stateChanges?.[0], lastFailure].map((it) => (it ? Date.parse(it.time) : 0)));
+  // The failures of a failing rule are all new, and would shuffle the list.
+  return Number(Boolean(a.mute)) - Number(Boolean(b.mute)) || (a.lastError && b.lastError ? 0 : latest(b) - latest(a));
 }

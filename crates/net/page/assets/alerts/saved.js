@@ -24,13 +24,12 @@ const load = async (signal) => (await ask('loki/api/v1/searches', {}, signal)).d
  *
  * @param {object} target
  * @param {() => Promise<string[]>} target.names
- * @param {(name: string) => Promise<unknown>} target.save
- * @param {string} target.done
+ * @param {(name: string) => Promise<string>} target.save returns the text that confirms it
  * @param {string} [target.name] the name to begin with
  * @param {boolean} [target.isOwn] whether that name is replaced without a question
  * @param {...import('../base/dom.js').Child} fields
  */
-export function namingForm({ names, save, done, name: initial, isOwn }, ...fields) {
+export function namingForm({ names, save, name: initial, isOwn }, ...fields) {
   const button = el('button', { class: 'main' }, 'Save');
   const input = el('input', { type: 'text', required: true, autofocus: true, maxlength: 100, value: initial });
   input.select();
@@ -48,7 +47,7 @@ export function namingForm({ names, save, done, name: initial, isOwn }, ...field
       if (!isEdited) show(button, 'Replace');
       return 'This name is taken.';
     }
-    await save(name);
+    const done = await save(name);
     own = name;
     show(button, 'Save');
     return isEdited ? '' : done;
@@ -104,14 +103,19 @@ export function saveForm(query, state, saved) {
     return searches.map(({ name }) => name);
   };
   if (state.saved) names().catch(() => {});
+  /** The search that this form has created. A corrected name leaves no second one. */
+  let created = '';
   const save = async (/** @type {string} */ name) => {
+    const isNew = name === created || !(await load()).some((it) => it.name === name);
     const { view, ...layout } = layoutOf(state);
     const parameters = { ...(input.checked && kept), ...(view === 'patterns' && { view }), ...layout };
     await change('POST', ['searches', name], query, parameters);
+    if (created && created !== name) await change('DELETE', ['searches', created]);
+    created = isNew ? name : '';
     saved(name);
+    return 'Saved. It is on the start page of all who may see its streams.';
   };
-  const done = 'Saved. It is on the start page of all who may see its streams.';
-  return namingForm({ names, save, done, name: state.saved || undefined }, label);
+  return namingForm({ names, save, name: state.saved || undefined }, label);
 }
 
 /**

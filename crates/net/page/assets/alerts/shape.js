@@ -114,6 +114,21 @@ export function windowsIn(query) {
   });
 }
 
+/** Returns the tokens of the stages before or after each `[…]`, from the end of the selector on. @param {string} query */
+export function pipelinesIn(query) {
+  const all = nested(query);
+  return all.flatMap(({ text, depth }, window) => {
+    // Inner queries have more brackets around them than the selector.
+    const open = all.findLastIndex((token, at) => at < window && token.text === '(' && token.depth < depth);
+    const close = all.findIndex((token, at) => at > window && token.depth < depth);
+    const selector = all.findIndex((token, at) => at > open && token.text === '}');
+    if (text !== '[' || close < 0 || selector < 0 || selector > window) return [];
+    const after = all.findIndex((token, at) => at > window && at < close && /^[|!]/.test(token.text));
+    const [from, to] = after < 0 ? [selector, window] : [after - 1, close];
+    return [all.slice(from, to).filter((token) => token.depth >= all[from].depth)];
+  });
+}
+
 /** Replaces each `[…]`. @param {string} query @param {(window: string) => string} replace */
 export function withWindows(query, replace) {
   return windowsIn(query).reduceRight(

@@ -264,7 +264,7 @@ export class Page {
     const again = () => this.run();
     this.contrast.hide();
     parts.became.hidden ||= this.shownKey !== this.searchKey();
-    if (state.view === 'rules') return (await import('../alerts/rules.js')).rules(parts.rules, again, signal);
+    if (state.view === 'rules') return (await import('../alerts/rules.js')).rules(parts.rules, signal);
     if (state.view === 'refusals') return refusals(parts.usage, text, span, signal);
     if (state.view === 'usage') return (await import('../views/usage.js')).usage(parts.usage, state, span, go, signal);
     if (!text) {
