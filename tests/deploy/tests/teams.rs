@@ -129,6 +129,19 @@ fn each_tenant_has_a_data_source() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn alerts_name_their_tenant_only_with_the_guides_values() -> Result<()> {
+    let values = example(GUIDE, "Keep the teams' alerts apart")?;
+    let steps = json!([{"source_labels": ["__tenant_id__"], "target_label": "skald_tenant"}]);
+    for mode in ["mode=single", "mode=replicated", "mode=microservices"] {
+        for (values, expected) in [(values.as_str(), &steps), ("{}", &Value::Null)] {
+            let config = file(&render_with(values, &["--set", mode])?, "skald", "config.yaml")?;
+            ensure!(config["ruler"]["alert_relabel_configs"] == *expected, "{mode}: {config}");
+        }
+    }
+    Ok(())
+}
+
 /// Skald 1.3 rejects the key `defaults`. A change of the checksum would restart the pods.
 #[test]
 fn default_limits_are_rendered_only_if_set_and_restart_nothing() -> Result<()> {

@@ -38,7 +38,7 @@ pub(crate) use import::{ImportCommand, ImportLokiArgs};
 pub(crate) use push::{PushArgs, TryRulesArgs};
 pub(crate) use query::{ExportArgs, InstantArgs, LabelsArgs, PartsArgs, QueryArgs, TailArgs};
 pub(crate) use range::{RANGE_START, RangeArgs};
-pub(crate) use rules::{RulesCommand, RulesListArgs, RulesPullArgs, RulesSyncArgs};
+pub(crate) use rules::{RulesCommand, RulesListArgs, RulesNameArgs, RulesPullArgs, RulesSyncArgs};
 pub(crate) use server::ServerArgs;
 pub(crate) use users::{UserArgs, UsersAddArgs, UsersCommand, UsersTokenArgs};
 
@@ -366,6 +366,9 @@ mod tests {
             ("rules push a.yaml --namespace x --prune", true),
             ("rules list --namespace x", true),
             ("rules alerts --namespace x", true),
+            ("rules mute A --for 2h --group g", true),
+            ("rules mute A", false),
+            ("rules unmute A --namespace x", true),
             ("segment inspect f --streams --verify", true),
             ("segment inspect seg/0/x --folder data/objects", true),
             ("segment inspect", false),

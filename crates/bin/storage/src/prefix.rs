@@ -9,7 +9,7 @@ const PREFIX_BYTES_MAX: usize = 128;
 
 /// Folders whose content a cluster lists, and may collect. A cluster with a shorter prefix, or none, would take the
 /// objects below a prefix with such a part for its own.
-const LISTED_FOLDERS: [&str; 15] = [
+const LISTED_FOLDERS: [&str; 16] = [
     "cat",
     "deletes",
     "heads",
@@ -20,6 +20,7 @@ const LISTED_FOLDERS: [&str; 15] = [
     "ring",
     "rules",
     "rules-checkpoint",
+    "rules-mutes",
     "rules-state",
     "seg",
     "sum",

@@ -1,4 +1,4 @@
-//! Reloads the rules in the background, so that a slow store delays no hand-over.
+//! Reloads the rules and the mutes in the background, so that a slow store delays no hand-over.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -63,5 +63,16 @@ pub(crate) async fn run(shared: &Shared, latest: watch::Sender<Arc<Reloaded>>) {
             }
         };
         let _ = timeout(delay, shared.changed.notified()).await;
+    }
+}
+
+/// Keeps the mutes up to date until the future is dropped. A cluster without rules makes no further requests for them.
+pub(crate) async fn mutes(shared: &Shared) {
+    shared.mutes.refresh().await;
+    loop {
+        tokio::time::sleep(shared.renewal).await;
+        if !shared.in_effect.lock().is_empty() {
+            shared.mutes.refresh().await;
+        }
     }
 }

@@ -124,6 +124,37 @@ async fn deletes_and_rules_stay_within_the_selector_and_are_logged() -> Result<(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn mutes_and_versions_stay_within_the_selector_and_are_logged() -> Result<()> {
+    let webhook = std::net::TcpListener::bind("127.0.0.1:0")?;
+    let users = vec![user("dev", &["t"], &["rules"], &json!({"t": "{env=\"dev\"}"}))];
+    let skald = Skald::start(users, &[&format!("-ruler.webhook_url=http://{}", webhook.local_addr()?)]).await?;
+    let (admin, dev) = (skald.as_user("admin", "t"), skald.as_user("dev", ""));
+    let group = |name| json!({"name": name, "rules": [{"alert": "A", "expr": r#"rate({app="x"}[1m])"#}]}).to_string();
+    let mute = |duration| [("alert", "A"), ("duration", duration)];
+    for (caller, method, path, params, body, status) in [
+        (&admin, Method::POST, "", &[][..], group("theirs"), 202),
+        (&dev, Method::POST, "", &[("version", "none")], group("mine"), 202),
+        (&dev, Method::POST, "", &[("version", "1")], group("theirs"), 403),
+        (&dev, Method::DELETE, "/theirs", &[("version", "1")], String::new(), 404),
+        (&admin, Method::POST, "/theirs/mute", &mute("1h"), String::new(), 200),
+        (&dev, Method::POST, "/theirs/mute", &mute("0"), String::new(), 404),
+        (&dev, Method::POST, "/theirs/mute", &mute("2h"), String::new(), 404),
+        (&dev, Method::POST, "/mine/mute", &mute("2h"), String::new(), 200),
+    ] {
+        let got = caller.send(method, &format!("/loki/api/v1/rules/ns{path}"), params, &body).await?;
+        ensure!(got.0 == status, "{path} {params:?}: {got:?}");
+    }
+    for (caller, expect) in [(&admin, &["dev", "admin"][..]), (&dev, &["dev"])] {
+        let listing: Value = serde_json::from_str(&caller.get("/prometheus/api/v1/rules", &[]).await?.1)?;
+        let groups = listing["data"]["groups"].as_array().context("no groups")?;
+        ensure!(groups.iter().map(|group| &group["rules"][0]["mute"]["by"]).eq(expect), "{listing}");
+    }
+    let parts = ["user=dev ", "/ns/mine/mute ", "alert=A duration=2h", "status=200"];
+    let is_logged = || skald.log().lines().any(|line| parts.iter().all(|part| line.contains(part)));
+    until("the mute is logged", async || Ok(is_logged())).await.with_context(|| skald.log())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn operators_may_have_a_port_of_their_own() -> Result<()> {
     let skald = Skald::start(Vec::new(), &["-server.admin_listen_port=3101"]).await?;
     let operators = skald.url.replace(":3100", ":3101");

@@ -8,12 +8,13 @@ use skald_server::Audit;
 use super::DOCUMENT;
 
 /// The parameters that have no bearing on what a request reads or changes.
-const LEFT_OUT: [(&str, &str); 13] = [
+const LEFT_OUT: [(&str, &str); 14] = [
     ("aggregateBy", "shapes the answer"),
     ("categorize_labels", "shapes the answer"),
     ("exclude_alerts", "shapes the answer"),
     ("explain", "shapes the answer"),
     ("fields", "shapes the answer"),
+    ("versions", "shapes the answer"),
     ("field", "belongs to a request that reads no lines"),
     ("in_line", "belongs to a request that reads no lines"),
     ("value", "belongs to a request that reads no lines"),

@@ -745,14 +745,17 @@ paths:
       tags: [Rules and alerts]
       summary: List the rule groups of a namespace
       x-roles: [ruler]
-      parameters: [{name: format, in: query, schema: {type: string, enum: [yaml, json], default: yaml}, description: "The format of the response."}]
+      parameters:
+        - {name: format, in: query, schema: {type: string, enum: [yaml, json], default: yaml}, description: "The format of the response."}
+        - {name: versions, in: query, schema: {type: boolean, default: false}, description: "With `format=json`, `true` adds each group's `version`."}
       responses: {"200": {description: "The groups.", content: {application/yaml: {}, application/json: {}}}, "404": {$ref: "#/components/responses/gone"}}
     post:
       tags: [Rules and alerts]
       summary: Create or replace a rule group
       x-roles: [ruler]
+      parameters: [{name: version, in: query, schema: {type: string}, description: "Stores the group only if it has this version, or with `none` only if it is new. The response then has the new `version`. Two rulers that store at the same moment do not notice each other."}]
       requestBody: {required: true, content: {application/yaml: {schema: {type: string}}}}
-      responses: {"202": {description: "Accepted. It takes effect at the ruler's next poll.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}, "405": {description: "Rules are read from files in `ruler.storage.local.directory`."}}
+      responses: {"202": {description: "Accepted. It takes effect at the ruler's next poll.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}, "405": {description: "Rules are read from files in `ruler.storage.local.directory`."}, "409": {description: "The stored group does not have this `version`."}}
       x-examples:
         - path: /loki/api/v1/rules/shop
           type: application/yaml
@@ -777,9 +780,28 @@ paths:
       tags: [Rules and alerts]
       summary: Delete a rule group
       x-roles: [ruler]
-      parameters: [{name: group, in: query, schema: {type: string}, description: "Replaces the name in the path, which cannot be `.` or `..`."}]
-      responses: {"202": {description: "Removed.", content: {application/json: {}}}, "404": {$ref: "#/components/responses/gone"}}
+      parameters:
+        - {name: group, in: query, schema: {type: string}, description: "Replaces the name in the path, which cannot be `.` or `..`."}
+        - {name: version, in: query, schema: {type: string}, description: "Deletes the group only if it has this version."}
+      responses: {"202": {description: "Removed.", content: {application/json: {}}}, "404": {$ref: "#/components/responses/gone"}, "409": {description: "The stored group does not have this `version`."}}
       x-examples: [{path: /loki/api/v1/rules/shop/errors, status: 202}]
+  /loki/api/v1/rules/{namespace}/{group}/mute:
+    x-needs: rules
+    parameters: [{$ref: "#/components/parameters/namespace"}, {$ref: "#/components/parameters/group"}]
+    post:
+      tags: [Rules and alerts]
+      summary: Mute or unmute an alerting rule
+      description: Keeps the rule's alerts from the webhook, in place of any earlier mute. A tenant has up to 500 mutes.
+      x-roles: [ruler]
+      parameters:
+        - {name: alert, in: query, required: true, schema: {type: string}, description: "The name of the alerting rule."}
+        - {name: duration, in: query, required: true, schema: {type: string}, description: "The length of the mute, such as `2h`, and at most `30d`. `0` ends it."}
+        - {name: group, in: query, schema: {type: string}, description: "Replaces the name in the path, which cannot be `.` or `..`."}
+      responses:
+        "200": {description: "`data` has `until`, and `by` if the server has users. It is `null` after an end.", content: {application/json: {}}}
+        "400": {description: "The duration is invalid, the tenant has no webhook, or a limit is reached."}
+        "404": {description: "The user sees no such rule."}
+        "503": {description: "The bucket is unavailable."}
   /prometheus/api/v1/rules:
     x-needs: rules
     get:
@@ -795,7 +817,7 @@ paths:
         - {name: exclude_alerts, in: query, schema: {type: boolean, default: false}, description: "Omits alerts."}
         - {name: group_limit, in: query, schema: {type: integer}, description: "Maximum number of groups per response. `groupNextToken` identifies the next page."}
         - {name: group_next_token, in: query, schema: {type: string}, description: "`groupNextToken` of the previous response."}
-      responses: {"200": {description: "`groups`. A rule has a `warning` if its last evaluation may have lacked lines. `deliveries` has the last delivery to each receiver of alerts: its `receiver`, `accepted`, `result` and `time`, and for a webhook the messages that are `waiting` or `given_up`. A user with a selector does not get `waiting`.", content: {application/json: {}}}, "400": {description: "Invalid parameter.", content: {application/json: {}}}}
+      responses: {"200": {description: "`groups`. A rule has a `warning` if its last evaluation may have lacked lines. It may also have a `mute` (`by`, `until`), its last ten `stateChanges` (`time`, `state`), newest first, and the `lastFailure` of the last day (`time`, `error`). `deliveries` has the last delivery to each receiver of alerts: its `receiver`, `accepted`, `result` and `time`, and for a webhook the messages that are `waiting` or `given_up`. A user with a selector does not get `waiting`.", content: {application/json: {}}}, "400": {description: "Invalid parameter.", content: {application/json: {}}}}
       x-examples: [{params: {type: alert}, status: 200}]
   /prometheus/api/v1/alerts:
     x-needs: rules
@@ -811,7 +833,7 @@ paths:
       tags: [Rules and alerts]
       summary: Tell whether the tenant's alerts have receivers
       x-roles: [ruler]
-      responses: {"200": {description: "`has_receivers`, and the default `evaluation_interval` in seconds.", content: {application/json: {}}}}
+      responses: {"200": {description: "`has_receivers`, `has_webhook`, and the default `evaluation_interval` in seconds.", content: {application/json: {}}}}
       x-examples: [{params: {}, status: 200}]
     post:
       tags: [Rules and alerts]
@@ -874,6 +896,15 @@ paths:
         "200": {description: "`null`, or the receiver's refusal.", content: {application/json: {}}}
         "403": {description: "The caller is not a ruler of this cluster."}
         "404": {description: "This ruler has no such receiver."}
+  /ruler/mutes:
+    x-needs: ruler
+    post:
+      tags: [Rules and alerts]
+      summary: Read the mutes from the bucket, for a ruler that has changed one
+      x-roles: [ruler]
+      responses:
+        "204": {description: "The attempt has ended."}
+        "403": {description: "The caller is not a ruler of this cluster."}
   /ruler/groups:
     x-needs: ruler
     get:

@@ -15,6 +15,10 @@ pub(crate) enum RulesCommand {
     List(RulesListArgs),
     /// Show the pending and firing alerts, with their labels and annotations
     Alerts(RulesListArgs),
+    /// Keep a rule's alerts from the webhook for a time; Alertmanager still gets them
+    Mute(RulesMuteArgs),
+    /// End the mute of a rule
+    Unmute(RulesNameArgs),
     /// Show the groups of rule files that are missing or different on a server
     Diff(RulesSyncArgs),
     /// Apply the changes shown by `diff`
@@ -35,6 +39,28 @@ pub(crate) struct RulesListArgs {
     /// Show only rules of this namespace
     #[arg(long, value_name = "NAME")]
     pub(crate) namespace: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RulesNameArgs {
+    /// Name of an alerting rule
+    #[arg(value_name = "RULE")]
+    pub(crate) rule: String,
+    /// The rule's namespace, if several have a rule of this name
+    #[arg(long, value_name = "NAME")]
+    pub(crate) namespace: Option<String>,
+    /// The rule's group, if several have a rule of this name
+    #[arg(long, value_name = "NAME")]
+    pub(crate) group: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RulesMuteArgs {
+    #[command(flatten)]
+    pub(crate) name: RulesNameArgs,
+    /// Length of the mute, such as 2h; at most 30d
+    #[arg(long = "for", value_name = "DURATION")]
+    pub(crate) duration: String,
 }
 
 #[derive(Debug, Args)]

@@ -11,6 +11,7 @@ mod exploring;
 mod importing;
 mod json_lines;
 mod logcli;
+mod muting;
 mod pushing;
 mod querying;
 mod support;

@@ -49,8 +49,8 @@ const OTHERS: &[&[&str]] = &[
     &["limit", "line_limit", "field_limit", "direction", "interval", "by", "targetLabels", "columns", "order", "deep"],
     // The time range and the layout of a saved search.
     &["from", "to", "view", "split"],
-    // The rules that are listed or deleted.
-    &["labels", "type", "group", "file[]", "rule_group[]", "rule_name[]"],
+    // The rules that are listed, replaced, deleted or muted.
+    &["labels", "type", "group", "file[]", "rule_group[]", "rule_name[]", "version", "alert", "duration"],
     // The kind of a change.
     &["force", "flush", "terminate", "delete_ring_tokens", "format", "final", "changes"],
 ];

@@ -15,7 +15,7 @@ use crate::{checkpoint::encode, shared::Shared};
 
 #[derive(Deserialize)]
 pub(super) struct Params {
-    /// Leaves out the groups that other rulers run.
+    /// Leaves out the groups that this ruler neither runs nor sends for.
     #[serde(default)]
     own: bool,
 }
@@ -31,8 +31,8 @@ pub(super) async fn serve(
     }
     let mut entries = shared.checkpoints.table.entries();
     if params.own {
-        let running = shared.running.lock();
-        entries.retain(|key, entry| entry.definition.is_none() || running.contains_key(key));
+        let is_own = |key: &_| shared.running.lock().contains_key(key) || shared.notifier.sends_for(key);
+        entries.retain(|key, entry| entry.definition.is_none() || is_own(key));
     }
     encode(entries).await.map_err(|error| api_error(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))
 }

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use skald_rules::{Alert, AlertState, RuleGroup, RuleKind};
+use skald_rules::{Alert, AlertState, Failure, RuleGroup, RuleKind, StateChange};
 
 use crate::{
     group::{GroupStatus, Health, RuleStatus},
+    mutes::Mute,
     notify::rfc3339,
     rules::GroupKey,
 };
@@ -56,6 +57,38 @@ pub(super) struct RuleForm {
     pub(super) kind: String,
     last_evaluation: String,
     evaluation_time: f64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) mute: Option<MuteForm>,
+    /// Newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    state_changes: Vec<ChangeForm>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_failure: Option<FailureForm>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct MuteForm {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    by: Option<String>,
+    until: String,
+}
+
+impl MuteForm {
+    pub(super) fn new(mute: Mute) -> Self {
+        Self { by: mute.by, until: rfc3339(mute.until) }
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct ChangeForm {
+    time: String,
+    state: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct FailureForm {
+    time: String,
+    error: String,
 }
 
 /// An active alert.
@@ -102,6 +135,9 @@ impl RuleForm {
     fn new(group: &RuleGroup, rule: &skald_rules::Rule, status: &RuleStatus) -> Self {
         let alerting = rule.kind() == RuleKind::Alerting;
         let keep = rule.keep_firing_for.0.as_secs_f64();
+        let change =
+            |change: &StateChange| ChangeForm { time: rfc3339(change.time), state: state(change.state).to_owned() };
+        let failure = |failure: &Failure| FailureForm { time: rfc3339(failure.time), error: failure.error.clone() };
         Self {
             state: alerting.then(|| state(status.alerts.state()).to_owned()),
             name: rule.name().to_owned(),
@@ -117,6 +153,9 @@ impl RuleForm {
             kind: if alerting { "alerting" } else { "recording" }.to_owned(),
             last_evaluation: instant(status.evaluated),
             evaluation_time: status.duration.as_secs_f64(),
+            mute: None,
+            state_changes: status.log.changes.iter().rev().map(change).collect(),
+            last_failure: status.log.failure.as_ref().map(failure),
         }
     }
 }

@@ -9,14 +9,18 @@ use serde::de::DeserializeOwned;
 use skald_access::Bound;
 use skald_model::TenantId;
 use skald_ring::Instance;
+use skald_rules::RuleGroup;
 use skald_server::Tenant;
 
-use super::{bound, form::GroupForm};
+use super::{
+    bound,
+    form::{GroupForm, MuteForm},
+};
 use crate::{
-    group::interval_ns,
+    group::{GroupStatus, interval_ns},
     notify::Delivery,
     response::error_chain,
-    rules::{RuleSet, RuleStoreError},
+    rules::{GroupKey, RuleSet, RuleStoreError},
     shared::Shared,
 };
 
@@ -37,7 +41,17 @@ pub(super) async fn own_groups(State(shared): State<Arc<Shared>>, Tenant(tenant)
 fn own(shared: &Shared, tenant: &TenantId) -> Vec<GroupForm> {
     let running = shared.running.lock();
     let groups = running.values().filter(|group| group.key.tenant == *tenant);
-    groups.map(|group| GroupForm::new(&group.key, &group.definition, group.interval_ns, &group.status())).collect()
+    groups.map(|group| form(shared, &group.key, &group.definition, &group.status())).collect()
+}
+
+/// Describes a group with the mutes that this ruler knows. Only those of the group's own ruler have an effect.
+fn form(shared: &Shared, key: &GroupKey, group: &RuleGroup, status: &GroupStatus) -> GroupForm {
+    let mut form = GroupForm::new(key, group, interval_ns(group, &shared.config), status);
+    let now = shared.clock.now_ns();
+    for (shown, rule) in form.rules.iter_mut().zip(&group.rules) {
+        shown.mute = shared.mutes.get(key, &rule.alert, now).map(MuteForm::new);
+    }
+    form
 }
 
 /// All groups of `tenant` within `bound`, sorted by namespace and name, each with the state reported by its ruler.
@@ -63,13 +77,13 @@ pub(super) async fn all_groups(
         let found = latest.remove(&(key.namespace.clone(), key.group.clone()));
         // A ruler may still be evaluating an earlier definition, which may be outside the bound.
         let found = found.filter(|form| bound.is_open() || form.is_of(&group));
-        found.unwrap_or_else(|| GroupForm::new(&key, &group, interval_ns(&group, &shared.config), &Default::default()))
+        found.unwrap_or_else(|| form(shared, &key, &group, &GroupStatus::default()))
     });
     Ok(all.collect())
 }
 
 /// The stored groups of `tenant`. Where the store is unreadable, those in effect: their alerts go on firing.
-async fn definitions(shared: &Shared, tenant: &TenantId) -> Result<RuleSet, RuleStoreError> {
+pub(super) async fn definitions(shared: &Shared, tenant: &TenantId) -> Result<RuleSet, RuleStoreError> {
     let mut in_effect = shared.in_effect.lock().clone();
     in_effect.retain(|key, _| key.tenant == *tenant);
     let load = shared.rules.load(Some(tenant));
@@ -116,7 +130,7 @@ pub(super) async fn all_deliveries(shared: &Shared, tenant: &TenantId) -> Vec<De
     all
 }
 
-fn others(shared: &Shared) -> Vec<Arc<Instance>> {
+pub(super) fn others(shared: &Shared) -> Vec<Arc<Instance>> {
     let view = (shared.rulers.ring)();
     let others = view.members().iter().filter(|member| member.healthy && member.instance.id != shared.rulers.id);
     others.map(|member| Arc::clone(&member.instance)).collect()

@@ -13,7 +13,8 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-use serde_json::Value;
+use serde::Serialize;
+use serde_json::{Value, json};
 use skald_access::Bound;
 use skald_job::Reservation;
 use skald_model::{ErrorCode, TenantId};
@@ -23,7 +24,9 @@ use skald_server::{ApiError, Audit, Bounded, FORM_BYTES_MAX, query_text};
 use super::{
     bound::{confine, visible, within},
     error::{api_error, job_error, store_error},
+    mute,
     prometheus::Envelope,
+    version::{self, WRITING_COPIES},
 };
 use crate::{
     rules::{GroupKey, RuleSet, RuleStore, RuleStoreError},
@@ -33,9 +36,6 @@ use crate::{
 type App = State<Arc<Shared>>;
 
 const _: () = assert!(GROUP_BYTES_MAX <= FORM_BYTES_MAX, "every valid group fits in a request");
-
-/// Memory for writing a group as YAML, as a multiple of its own.
-const WRITING_COPIES: usize = 3;
 
 /// The two paths at which Loki serves this API.
 const ROOTS: [&str; 2] = ["/loki/api/v1/rules", "/api/prom/rules"];
@@ -53,8 +53,8 @@ fn yaml(text: String) -> Response {
     ([(header::CONTENT_TYPE, "application/yaml")], text).into_response()
 }
 
-fn accepted() -> Response {
-    (StatusCode::ACCEPTED, Json(Envelope::success(Value::Null))).into_response()
+fn accepted(data: Value) -> Response {
+    (StatusCode::ACCEPTED, Json(Envelope::success(data))).into_response()
 }
 
 async fn list(
@@ -64,7 +64,7 @@ async fn list(
 ) -> Result<Response, ApiError> {
     let labels = params.get("labels").cloned().unwrap_or_default();
     let rules = visible(&shared, &tenant, &bound).await.map_err(store_error)?;
-    shared.workers.run(move |_| write_listing(rules, &labels, false)).await.map_err(job_error)?
+    shared.workers.run(move |_| write_listing(rules, &labels, Format::Yaml)).await.map_err(job_error)?
 }
 
 async fn list_namespace(
@@ -73,14 +73,31 @@ async fn list_namespace(
     Path(namespace): Path<String>,
     Query(params): Query<BTreeMap<String, String>>,
 ) -> Result<Response, ApiError> {
-    let is_json = params.get("format").is_some_and(|format| format == "json");
+    let format = match params.get("format").map(String::as_str) {
+        Some("json") => Format::Json { has_versions: params.get("versions").is_some_and(|value| value == "true") },
+        _ => Format::Yaml,
+    };
     let mut rules = visible(&shared, &tenant, &bound).await.map_err(store_error)?;
     rules.retain(|key, _| key.namespace == namespace);
-    shared.workers.run(move |_| write_listing(rules, "", is_json)).await.map_err(job_error)?
+    shared.workers.run(move |_| write_listing(rules, "", format)).await.map_err(job_error)?
+}
+
+#[derive(Clone, Copy)]
+enum Format {
+    Yaml,
+    Json { has_versions: bool },
+}
+
+#[derive(Serialize)]
+struct Versioned<'g> {
+    #[serde(flatten)]
+    group: &'g RuleGroup,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    version: Option<String>,
 }
 
 /// Lists groups by namespace. If `labels` is given as `name:value,name:value`, only rules with those labels are listed.
-fn write_listing(rules: RuleSet, labels: &str, is_json: bool) -> Result<Response, ApiError> {
+fn write_listing(rules: RuleSet, labels: &str, format: Format) -> Result<Response, ApiError> {
     let _copies = Reservation::of(rules.values().map(|group| WRITING_COPIES * group.bytes()).sum());
     let required: Vec<(&str, &str)> = labels.split(',').filter_map(|pair| pair.split_once(':')).collect();
     let mut groups: BTreeMap<String, Vec<RuleGroup>> = BTreeMap::new();
@@ -101,7 +118,10 @@ fn write_listing(rules: RuleSet, labels: &str, is_json: bool) -> Result<Response
     if groups.is_empty() {
         return Err(api_error(StatusCode::NOT_FOUND, "no rule groups found").with_code(ErrorCode::NoRuleGroups));
     }
-    Ok(if is_json { Json(groups).into_response() } else { yaml(skald_rules::listing_to_yaml(&groups)) })
+    let Format::Json { has_versions } = format else { return Ok(yaml(skald_rules::listing_to_yaml(&groups))) };
+    let versioned = |group| Versioned { group, version: has_versions.then(|| version::of(group)) };
+    let listing = groups.iter().map(|(namespace, groups)| (namespace, Vec::from_iter(groups.iter().map(versioned))));
+    Ok(Json(BTreeMap::from_iter(listing)).into_response())
 }
 
 async fn read(
@@ -131,6 +151,7 @@ async fn put(
     State(shared): App,
     Bounded(tenant, bound): Bounded,
     Path(namespace): Path<String>,
+    Query(params): Query<BTreeMap<String, String>>,
     audit: Audit,
     body: Result<String, StringRejection>,
 ) -> Result<Response, ApiError> {
@@ -157,11 +178,20 @@ async fn put(
     audit.detail("group", &group.name);
     audit.detail("rules", &query_text(&audited));
     let key = GroupKey { tenant, namespace, group: group.name.clone() };
-    let group = confine(&shared, &key, group, &bound).await?;
+    let _turn = version::turn(&shared, &key).await;
+    let mut group = confine(&shared, &key, group, &bound).await?;
+    let mut data = Value::Null;
+    if let Some(expected) = params.get("version") {
+        let new;
+        (new, group) = shared.workers.run(move |_| (version::of(&group), group)).await.map_err(job_error)?;
+        // A request that is repeated after a lost response overwrites nothing.
+        version::check(&shared, &key, &[expected, &new]).await?;
+        data = json!({"version": new});
+    }
     check_limits(&shared, &key, &group).await?;
     shared.rules.put(&key, &group).await.map_err(store_error)?;
     shared.changed.notify_one();
-    Ok(accepted())
+    Ok(accepted(data))
 }
 
 /// Enforces the tenant's limits. The existing groups are loaded only if their number is limited.
@@ -203,9 +233,16 @@ async fn delete(
     Query(mut params): Query<BTreeMap<String, String>>,
 ) -> Result<Response, ApiError> {
     // Clients resolve `.` and `..` in a path, even if they are escaped.
-    let group = params.remove("group").unwrap_or(group);
-    let removed = remove(&shared, &tenant, &bound, |key| key.namespace == namespace && key.group == group).await?;
-    if removed { Ok(accepted()) } else { Err(api_error(StatusCode::NOT_FOUND, "group does not exist")) }
+    let key = GroupKey { tenant, namespace, group: params.remove("group").unwrap_or(group) };
+    let _turn = version::turn(&shared, &key).await;
+    // A conflict would reveal a group outside of the user's selector.
+    if let Some(expected) = params.get("version")
+        && visible(&shared, &key.tenant, &bound).await.map_err(store_error)?.contains_key(&key)
+    {
+        version::check(&shared, &key, &[expected]).await?;
+    }
+    let removed = remove(&shared, &key.tenant, &bound, |other| *other == key).await?;
+    if removed { Ok(accepted(Value::Null)) } else { Err(api_error(StatusCode::NOT_FOUND, "group does not exist")) }
 }
 
 async fn delete_namespace(
@@ -214,10 +251,14 @@ async fn delete_namespace(
     Path(namespace): Path<String>,
 ) -> Result<Response, ApiError> {
     let removed = remove(&shared, &tenant, &bound, |key| key.namespace == namespace).await?;
-    if removed { Ok(accepted()) } else { Err(api_error(StatusCode::NOT_FOUND, "group namespace does not exist")) }
+    if removed {
+        Ok(accepted(Value::Null))
+    } else {
+        Err(api_error(StatusCode::NOT_FOUND, "group namespace does not exist"))
+    }
 }
 
-/// Deletes the groups that match `predicate`, with their saved alert state. Returns false if there are none.
+/// Deletes the groups that match `predicate`, with their saved alert state and their mutes. Returns false if there are none.
 async fn remove(
     shared: &Shared,
     tenant: &TenantId,
@@ -242,5 +283,6 @@ async fn remove(
     shared.rules.delete(&keys).await.map_err(store_error)?;
     shared.forget(&keys).await;
     shared.changed.notify_one();
+    mute::forget(shared, &keys).await;
     Ok(true)
 }

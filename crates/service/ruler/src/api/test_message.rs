@@ -26,7 +26,8 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
 
 async fn describe(State(shared): State<Arc<Shared>>, Bounded(tenant, _): Bounded) -> Json<Value> {
     let interval = shared.config.evaluation_interval.0.as_secs_f64();
-    Json(json!({"has_receivers": shared.notifier.has_receivers(&tenant), "evaluation_interval": interval}))
+    let (has_receivers, has_webhook) = (shared.notifier.has_receivers(&tenant), shared.notifier.has_webhook(&tenant));
+    Json(json!({"has_receivers": has_receivers, "has_webhook": has_webhook, "evaluation_interval": interval}))
 }
 
 async fn send(

@@ -8,12 +8,13 @@ use skald_model::{CommitVector, LogPosition};
 use crate::{bucket::Bucket, error::Result};
 
 /// The objects beside the catalog. Others are rebuilt by the servers, describe running processes, or are not Skald's.
-const SIDE_PREFIXES: [&str; 7] = [
+const SIDE_PREFIXES: [&str; 8] = [
     keys::WRITERS_PREFIX,
     keys::LOSSES_PREFIX,
     keys::USAGE_PREFIX,
     "import/",
     "rules/",
+    "rules-mutes/",
     "rules-state/",
     "saved-searches/",
 ];

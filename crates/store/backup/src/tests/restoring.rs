@@ -28,7 +28,7 @@ async fn a_whole_restore_has_pages_seals_rules_and_ledgers() {
         .await;
     cluster.flush("x", 1, "a2").await;
     cluster.request_delete("7").await;
-    for key in ["rules/a/n/g", "rules-state/a/n/g", "import/loki/1/i-1", "losses/1", "ring/x.1"] {
+    for key in ["rules/a/n/g", "rules-mutes/a/1", "rules-state/a/n/g", "import/loki/1/i-1", "losses/1", "ring/x.1"] {
         cluster.store.put(key, key.into()).await.unwrap();
     }
 
