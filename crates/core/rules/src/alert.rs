@@ -225,11 +225,11 @@ impl From<AlertSet> for Vec<Alert> {
     }
 }
 
-fn write_labels<S: Serializer>(labels: &Labels, serializer: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn write_labels<S: Serializer>(labels: &Labels, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_map(labels.iter())
 }
 
-fn read_labels<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Labels, D::Error> {
+pub(crate) fn read_labels<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Labels, D::Error> {
     BTreeMap::<String, String>::deserialize(deserializer).map(Labels::from_pairs)
 }
 

@@ -13,6 +13,7 @@
 
 mod cursor;
 mod missed;
+mod outage;
 mod result;
 #[cfg(test)]
 mod simulation;
@@ -24,12 +25,15 @@ use std::{collections::BTreeSet, sync::Arc};
 use skald_model::Labels;
 
 use crate::{
-    AlertState, RuleGroup, Schedule,
+    Alert, AlertState, RuleGroup, RuleKind, Schedule,
     notification::{Notification, Notifications, Scope, Timing},
     state::{GroupState, Progress, plausible},
 };
 use cursor::Cursor;
 use missed::Missed;
+pub use outage::Ingesters;
+pub(crate) use outage::Outage;
+use outage::WAIT_MAX_NS;
 pub use result::{Effect, RuleResult};
 
 /// Longest time between two polls. A much longer one shows that the process was paused.
@@ -63,6 +67,10 @@ pub struct Evaluation {
 pub struct Actions {
     /// Abandon the evaluations in flight, and read the saved states.
     pub restore: bool,
+    /// True once the saved states are read, or have taken too long.
+    pub is_running: bool,
+    /// True while evaluations wait for the lines that agents have kept during an outage of all ingesters.
+    pub is_waiting: bool,
     /// Evaluations to start.
     pub evaluations: Vec<Evaluation>,
     /// Notifications to send, each with the index of its rule.
@@ -85,6 +93,11 @@ pub struct History {
     live: Vec<LiveState>,
     missed: Missed,
     last_call: i64,
+    /// All rules were saved before this time.
+    started: i64,
+    /// Queries lag the evaluation time by this much.
+    query_offset: i64,
+    ingesters: Option<Ingesters>,
     /// Earlier evaluations only rebuild a lost state. Their samples and notifications have been sent before.
     silent_before: i64,
 }
@@ -122,6 +135,9 @@ impl History {
             phase: Phase::Starting,
             missed: Missed::default(),
             last_call: now,
+            started: now,
+            query_offset: 0,
+            ingesters: None,
             silent_before: 0,
             group,
             schedule,
@@ -130,14 +146,35 @@ impl History {
         }
     }
 
+    /// Sets the time by which queries lag their evaluation time.
+    #[must_use]
+    pub fn with_query_offset(self, query_offset: i64) -> Self {
+        Self { query_offset, ..self }
+    }
+
+    /// Sets the ingesters that run now, for the next poll.
+    pub fn set_ingesters(&mut self, ingesters: Option<Ingesters>) {
+        self.ingesters = ingesters;
+    }
+
     /// The state to save.
     pub fn state(&self, now: i64) -> GroupState {
-        GroupState { updated: now, rules: self.state.rules.clone() }
+        GroupState { updated: now, ..self.state.clone() }
     }
 
     /// The progress of the rule with this index.
     pub fn progress(&self, rule: usize) -> &Progress {
         &self.state.rules[rule].progress
+    }
+
+    /// The alerts of `rule` that its last evaluation has made fire, or has ended.
+    pub fn changes(&self, rule: usize) -> Vec<Notification> {
+        let Progress { alerts, succeeded, .. } = self.progress(rule);
+        let has_changed = |alert: &&Alert| match alert.resolved_at {
+            Some(time) => time == *succeeded && !self.fires(&alert.labels),
+            None => alert.fired_at == Some(*succeeded),
+        };
+        alerts.iter().filter(has_changed).filter_map(Notification::of).collect()
     }
 
     /// Merges in a saved state of any age, at any time.
@@ -159,7 +196,7 @@ impl History {
             return;
         }
         self.phase = Phase::Running { since: now };
-        let has_state = self.state.evaluated() > 0;
+        let has_state = self.state.rules.iter().any(|rule| rule.progress.evaluated > 0 || rule.progress.began > 0);
         let first = match self.origin {
             Origin::Orphaned(at) if !has_state => self.schedule.after(self.schedule.last_due(at)),
             _ => self.schedule.last_due(now),
@@ -167,9 +204,21 @@ impl History {
         // The logs still show for how long a condition has held.
         let rebuilds = !has_state && !is_complete && self.origin != Origin::Created;
         self.silent_before = if rebuilds { first } else { 0 };
-        for ((live, rule), state) in self.live.iter_mut().zip(&self.group.rules).zip(&self.state.rules) {
-            let span = rule.pending_for.as_nanos().saturating_add(rule.keep_firing_for.as_nanos());
-            live.start = if rebuilds { self.schedule.at_or_before(first.saturating_sub(span).max(0)) } else { first };
+        for ((live, rule), state) in self.live.iter_mut().zip(&self.group.rules).zip(&mut self.state.rules) {
+            live.start = if rebuilds {
+                let span = rule.pending_for.as_nanos().saturating_add(rule.keep_firing_for.as_nanos());
+                self.schedule.at_or_before(first.saturating_sub(span).max(0))
+            } else if state.progress.evaluated > 0 {
+                first
+            } else {
+                // A new rule must not page for a time before it was saved, when its lines may not have been due.
+                let offset = if rule.kind() == RuleKind::Alerting { self.query_offset } else { 0 };
+                let next = self.schedule.after(self.started.saturating_add(offset) - 1);
+                if !(1..next).contains(&state.progress.began) {
+                    state.progress.began = next;
+                }
+                self.schedule.after(state.progress.began - 1)
+            };
             live.restored = Some(state.progress.evaluated.max(self.silent_before - 1));
         }
     }
@@ -192,10 +241,22 @@ impl History {
             Phase::Running { .. } => {}
         }
         let Phase::Running { since } = self.phase else { return actions };
+        if let Some(ingesters) = self.ingesters {
+            let evaluated = self.state.evaluated();
+            self.state.outage.observe(ingesters, evaluated, now);
+        }
+        let resume_at = self.state.outage.resume_at;
+        (actions.is_running, actions.is_waiting) = (true, now < resume_at);
+        let waited = if now - resume_at < WAIT_MAX_NS { WAIT_MAX_NS } else { 0 };
         for rule in 0..self.live.len() {
             actions.notifications.extend(self.notifications(rule, since, now).into_iter().map(|due| (rule, due)));
+            if actions.is_waiting {
+                // An evaluation in flight may lack the lines too.
+                self.live[rule].cursor = Cursor::default();
+                continue;
+            }
             let next = self.next(rule, now);
-            let time = self.live[rule].cursor.begin(next, &self.schedule, now);
+            let time = self.live[rule].cursor.begin(next, &self.schedule, waited, now);
             actions.evaluations.extend(time.map(|time| Evaluation { rule, time }));
         }
         actions
@@ -212,6 +273,7 @@ impl History {
         let live = &mut self.live[rule];
         if let RuleResult::Unavailable(error) = result {
             live.cursor.failed(time, self.schedule.next_begin(now).min(now + self.timing.resend / 4));
+            self.state.rules[rule].progress.log.note_failure(time, &error);
             return Err(error);
         }
         let Some(attempt) = live.cursor.answered(time, now) else { return Ok(None) };
@@ -226,7 +288,8 @@ impl History {
         }
         progress.evaluated = time;
         progress.interval = self.schedule.interval_ns();
-        let effect = result.apply(&self.group.rules[rule], self.group.limit, time, progress, &mut live.series)?;
+        let effect = result.apply(&self.group.rules[rule], self.group.limit, time, progress, &mut live.series);
+        let effect = effect.inspect_err(|error| progress.log.note_failure(time, error))?;
         live.has_fresh_result = attempt.is_present;
         live.notify_at = now;
         Ok((time >= self.silent_before).then_some(effect))

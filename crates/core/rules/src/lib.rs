@@ -6,6 +6,8 @@
 //! - [`line_queries`]: the log queries for the lines that made an alert fire.
 //! - [`History`]: the state machine of a group, which decides what to evaluate and what to send to Alertmanager.
 //! - [`GroupState`], [`SavedAlerts`]: what rulers save of a history.
+//! - [`RuleLog`]: the last changes of a rule's state, and its last failure.
+//! - [`Outbox`]: the messages of a group for a webhook, which rulers save too.
 //! - [`RecordingRule`]: turns samples into recorded series.
 //! - [`RuleSelector`]: filters rules by label.
 //! - [`mod@unit`]: unit tests of rules, written in YAML.
@@ -20,8 +22,10 @@ mod file;
 mod group;
 mod history;
 mod lines;
+mod log;
 mod names;
 mod notification;
+mod outbox;
 mod recording;
 mod saved_alerts;
 mod schedule;
@@ -36,10 +40,12 @@ pub use alerting::{AlertingRule, TEMPLATE_ERROR};
 pub use cost::{alert_bytes, evaluation_limits};
 pub use file::{RuleFile, RuleFileError, listing_from_yaml, listing_to_yaml};
 pub use group::{Rule, RuleGroup, RuleKind};
-pub use history::{Actions, Effect, Evaluation, History, Origin, RuleResult};
+pub use history::{Actions, Effect, Evaluation, History, Ingesters, Origin, RuleResult};
 pub use lines::{ALERT_LINES_MAX, LineQuery, latest_lines, line_queries, log_line};
+pub use log::{Failure, RuleLog, StateChange};
 pub use names::{check_namespace, escape_within};
 pub use notification::{Notification, Timing};
+pub use outbox::{Message, Outbox, Report};
 pub use recording::RecordingRule;
 pub use saved_alerts::SavedAlerts;
 pub use schedule::Schedule;

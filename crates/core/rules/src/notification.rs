@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
 use skald_model::Labels;
 
-use crate::{AlertSet, AlertState};
+use crate::{Alert, AlertSet, AlertState};
 
 /// Number of missed resends after which Alertmanager resolves an alert by itself, in case no ruler is left to do so.
 const ROUNDS_VALID: i64 = 4;
@@ -35,10 +36,11 @@ impl Timing {
     }
 }
 
-/// A notification for Alertmanager. Timestamps are in nanoseconds since the epoch.
-#[derive(Clone, Debug, PartialEq)]
+/// An alert for a receiver. Timestamps are in nanoseconds since the epoch.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notification {
     /// The alert's labels.
+    #[serde(serialize_with = "crate::alert::write_labels", deserialize_with = "crate::alert::read_labels")]
     pub labels: Labels,
     /// The alert's annotations.
     pub annotations: BTreeMap<String, String>,
@@ -46,6 +48,14 @@ pub struct Notification {
     pub starts_at: i64,
     /// Time at which the alert was resolved, or at which it expires unless it is resent.
     pub ends_at: i64,
+}
+
+impl Notification {
+    /// Describes `alert`, unless it is pending. A firing one never expires.
+    pub fn of(alert: &Alert) -> Option<Self> {
+        let (starts_at, ends_at) = (alert.fired_at?, alert.resolved_at.unwrap_or(i64::MAX));
+        Some(Self { labels: alert.labels.clone(), annotations: alert.annotations.clone(), starts_at, ends_at })
+    }
 }
 
 /// The alerts that may be sent. A rule that is behind must not contradict what a later evaluation has sent.

@@ -8,7 +8,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AlertSet, Rule, RuleGroup, cost};
+use crate::{AlertSet, Rule, RuleGroup, RuleLog, cost, history::Outage};
 
 /// A time that lies further in the future comes from a wrong clock. Waiting for it would stop all evaluations.
 const CLOCK_SKEW_MAX_NS: i64 = 60 * 1_000_000_000;
@@ -23,6 +23,8 @@ pub struct GroupState {
     pub updated: i64,
     /// The rules in definition order, followed by recently removed ones.
     pub rules: Vec<RuleState>,
+    #[serde(default)]
+    pub(crate) outage: Outage,
 }
 
 /// What a rule is known by. The query is not part of it, so an edited rule keeps its alerts.
@@ -54,12 +56,15 @@ pub struct Progress {
     pub succeeded: i64,
     /// The group's interval at the last evaluation.
     pub(crate) interval: i64,
-    /// The first evaluation time.
+    /// The first evaluation time. It is set before that evaluation, so that every ruler begins there.
     pub(crate) began: i64,
     /// The last evaluation time of an earlier history, which was found only after this one began.
     pub(crate) preceded: i64,
     /// The alerts after the last evaluation.
     pub alerts: Arc<AlertSet>,
+    /// The last changes of state, and the last failure.
+    #[serde(default, skip_serializing_if = "RuleLog::is_empty")]
+    pub log: RuleLog,
 }
 
 /// Returns `time`, or the earliest possible time if it comes from a clock that is far ahead of `now`.
@@ -70,7 +75,7 @@ pub fn plausible(time: i64, now: i64) -> i64 {
 impl GroupState {
     /// The state of a group that was never evaluated.
     pub fn new(group: &RuleGroup) -> Self {
-        Self { updated: 0, rules: group.rules.iter().map(|rule| RuleState::new(group, rule)).collect() }
+        Self { rules: group.rules.iter().map(|rule| RuleState::new(group, rule)).collect(), ..Self::default() }
     }
 
     /// The last evaluation time of any rule.
@@ -81,6 +86,15 @@ impl GroupState {
     /// Returns true if this history includes the evaluation at `time`.
     pub fn covers(&self, time: i64) -> bool {
         self.rules.iter().any(|rule| (rule.progress.began..=rule.progress.evaluated).contains(&time))
+    }
+
+    /// Resets the rules without alerts that `earlier` has never evaluated. They may have been added since.
+    pub fn reset_rules_missing_in(&mut self, earlier: &Self) {
+        for rule in self.rules.iter_mut().filter(|rule| rule.progress.alerts.iter().next().is_none()) {
+            if !earlier.rules.iter().any(|known| known.id == rule.id && known.progress.evaluated > 0) {
+                rule.progress = Progress::default();
+            }
+        }
     }
 
     /// Merges two copies. Removed rules are kept for `grace` nanoseconds.
@@ -94,6 +108,7 @@ impl GroupState {
 
     /// Takes over what `other` knows. Rules that only `other` has count as removed.
     pub(crate) fn absorb(&mut self, other: &Self, now: i64, grace: i64) {
+        self.outage = self.outage.merged(other.outage, now);
         let mut others: BTreeMap<&RuleId, VecDeque<&RuleState>> = BTreeMap::new();
         for rule in other.rules.iter().filter(|rule| rule.is_kept(now, grace)) {
             others.entry(&rule.id).or_default().push_back(rule);
@@ -108,7 +123,10 @@ impl GroupState {
         }
         for rule in edited {
             if let Some(other) = take(others.get_mut(&rule.id), |_| true) {
-                rule.progress.merge(&other.progress, now);
+                let mut progress = other.progress.clone();
+                // The error of another query misleads, and may quote streams that readers of this one must not see.
+                progress.log.failure = None;
+                rule.progress.merge(&progress, now);
             }
         }
         for rule in others.into_values().flatten() {
@@ -163,8 +181,12 @@ impl Progress {
         if plausible(other.evaluated, now) > plausible(self.evaluated, now) {
             std::mem::swap(self, &mut older);
         }
+        if self.evaluated == 0 && older.began > 0 && (self.began == 0 || older.began < self.began) {
+            self.began = older.began;
+        }
         let preceded = if older.began < self.began { older.evaluated } else { older.preceded };
         self.preceded = self.preceded.max(preceded);
+        self.log.merge(std::mem::take(&mut older.log), self.began);
         for alert in self.alerts.continued_from(&older.alerts) {
             Arc::make_mut(&mut self.alerts).insert(alert);
         }

@@ -12,7 +12,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
 use skald_blob::BlobStore;
 use tokio::{
@@ -20,7 +20,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use crate::{metrics::Metrics, rulers::Rulers};
+use crate::{metrics::Metrics, rulers::Rulers, rules::GroupKey};
 use bucket::Bucket;
 use disk::Disk;
 pub(crate) use format::encode;
@@ -38,6 +38,9 @@ const BYTES_PER_SECOND: f64 = 100e3;
 /// Longest wait for other rulers when a group starts. The one that had the group may be frozen.
 const PEERS_WAIT: Duration = Duration::from_millis(500);
 
+/// Interval for asking the other rulers whether they have released a group.
+const RELEASE_POLL: Duration = Duration::from_millis(250);
+
 /// Longest delay of a shutdown by one checkpoint.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -47,8 +50,10 @@ pub(crate) struct Checkpoints {
     bucket: Bucket,
     disk: Disk,
     peers: Peers,
-    bucket_read: SharedRead,
-    peers_read: SharedRead,
+    bucket_read: SharedRead<bool>,
+    peers_read: SharedRead<bool>,
+    taken_read: SharedRead<Arc<BTreeSet<GroupKey>>>,
+    released_read: SharedRead<()>,
     metrics: Metrics,
 }
 
@@ -74,6 +79,8 @@ impl Checkpoints {
             peers: Peers::new(rulers, Arc::clone(&table)),
             bucket_read: SharedRead::default(),
             peers_read: SharedRead::default(),
+            taken_read: SharedRead::default(),
+            released_read: SharedRead::default(),
             table,
             metrics,
         }
@@ -83,6 +90,16 @@ impl Checkpoints {
     pub(crate) async fn refresh(&self) -> bool {
         let peers = self.peers_read.run(async { timeout(PEERS_WAIT, self.peers.read_all()).await.is_ok() });
         tokio::join!(self.bucket_read.run(self.read_bucket()), peers).0
+    }
+
+    /// Waits until no other ruler runs the group or sends for it, and merges what the last one has sent.
+    pub(crate) async fn until_released(&self, key: &GroupKey) {
+        while self.taken_read.run(async { Arc::new(self.peers.read_taken().await) }).await.contains(key) {
+            sleep(RELEASE_POLL).await;
+        }
+        // A ruler that has left the ring meanwhile has saved its table first.
+        let read = async { _ = tokio::join!(self.peers.read_healthy(), timeout(PEERS_WAIT, self.read_bucket())) };
+        self.released_read.run(read).await;
     }
 
     /// Keeps all copies at most `period` behind, until the future is dropped.
@@ -162,18 +179,20 @@ impl Checkpoints {
     }
 }
 
-/// Lets the groups that start together share a read. Holds the start and the success of the last one.
+/// Lets the groups that start together share a read. Holds the start and the result of the last one.
 #[derive(Default)]
-struct SharedRead(Mutex<Option<(Instant, bool)>>);
+struct SharedRead<T>(Mutex<Option<(Instant, T)>>);
 
-impl SharedRead {
+impl<T: Clone> SharedRead<T> {
     /// Runs `read`, unless another has begun since this call.
-    async fn run(&self, read: impl Future<Output = bool>) -> bool {
+    async fn run(&self, read: impl Future<Output = T>) -> T {
         let called = Instant::now();
         let mut last = self.0.lock().await;
-        match *last {
-            Some((began, succeeded)) if began > called => succeeded,
-            _ => last.insert((Instant::now(), read.await)).1,
+        if let Some((began, result)) = &*last
+            && *began > called
+        {
+            return result.clone();
         }
+        last.insert((Instant::now(), read.await)).1.clone()
     }
 }

@@ -159,16 +159,16 @@ impl ClientAuth {
         }
     }
 
-    /// Adds the credentials and the configured headers to `request`.
+    /// Adds the credentials and the configured headers to `request`. A value that is not ASCII is valid only as bytes.
     async fn authorize(&self, mut request: RequestBuilder) -> Result<RequestBuilder, ClientError> {
         if let Some(BasicAuth { username, password, password_file }) = &self.basic {
             request = request.basic_auth(username, Some(read_secret(password, password_file).await?.reveal()));
         } else if let Some(Authorization { scheme, credentials, credentials_file }) = &self.token {
             let scheme = if scheme.is_empty() { "Bearer" } else { scheme };
             let token = read_secret(credentials, credentials_file).await?;
-            request = request.header(http::header::AUTHORIZATION, format!("{scheme} {}", token.reveal()));
+            request = request.header(http::header::AUTHORIZATION, format!("{scheme} {}", token.reveal()).as_bytes());
         }
-        Ok(self.headers.iter().fold(request, |request, (name, value)| request.header(name, value.reveal())))
+        Ok(self.headers.iter().fold(request, |request, (name, value)| request.header(name, value.reveal().as_bytes())))
     }
 }
 
@@ -282,6 +282,12 @@ mod tests {
             assert!(!error.contains("hunter2"), "{error}");
         }
         assert_eq!(target(json!({"headers": {"User-Agent": "x", "X-Key": "y"}})).headers.len(), 1);
+        for text in ["결제", "größe", "😀 a"] {
+            let auth = target(json!({"headers": {"Tags": text}, "authorization": {"credentials": text}}));
+            let request = auth.authorize(client.post("http://a")).await.unwrap().build().unwrap();
+            assert_eq!(request.headers()["tags"].as_bytes(), text.as_bytes());
+            assert_eq!(request.headers()["authorization"].as_bytes(), format!("Bearer {text}").as_bytes());
+        }
         let missing = target(json!({"basic_auth": {"username": "u", "password_file": "/nowhere"}}));
         let error = missing.authorize(client.post("http://a")).await.unwrap_err().to_string();
         assert!(error.starts_with("/nowhere: "), "{error}");

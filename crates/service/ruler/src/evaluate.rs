@@ -43,7 +43,6 @@ impl Group {
     pub(crate) async fn evaluate(self: &Arc<Self>, shared: &Shared, evaluation: Evaluation) -> Evaluated {
         let started = Instant::now();
         let limits = shared.limits.for_tenant(&self.key.tenant);
-        let offset = self.definition.query_offset.unwrap_or(limits.ruler_evaluation_delay_duration);
         let rule = &self.definition.rules[evaluation.rule];
         let budget = Budget::within(shared.memory.share_for(Part::Queries, Owner::named(&self.key.tenant)), u64::MAX);
         let warning = OnceLock::new();
@@ -51,7 +50,7 @@ impl Group {
             tenant: &self.key.tenant,
             rule: rule.name(),
             text: &rule.expr,
-            time: evaluation.time - offset.as_nanos(),
+            time: evaluation.time - shared.query_offset(&self.key.tenant, &self.definition),
             start: None,
             timeout: limits.query_timeout.0,
             usual_duration: self.usual_duration(evaluation.rule),

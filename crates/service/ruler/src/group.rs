@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use skald_config::RulerConfig;
-use skald_rules::{AlertSet, Evaluation, GroupState, History, Origin, RuleGroup, Schedule, Timing};
+use skald_rules::{AlertSet, Evaluation, GroupState, History, Origin, RuleGroup, RuleLog, Schedule, Timing};
 
 use crate::{
     metrics::{GroupMetrics, Metrics},
@@ -39,6 +39,7 @@ pub(crate) struct RuleStatus {
     pub(crate) evaluated: i64,
     pub(crate) duration: Duration,
     pub(crate) alerts: Arc<AlertSet>,
+    pub(crate) log: RuleLog,
 }
 
 /// Status of a group and of its rules, in definition order.
@@ -73,6 +74,8 @@ pub(crate) struct Start {
     /// The newest state that is known without a request.
     pub(crate) state: Arc<GroupState>,
     pub(crate) timing: Timing,
+    /// The group's offset, or else that of its tenant.
+    pub(crate) query_offset: i64,
 }
 
 impl Group {
@@ -90,7 +93,8 @@ impl Group {
         let interval_ns = interval_ns(&definition, config);
         let metrics = metrics.group(&key, rules.len(), interval_ns);
         let schedule = Schedule::new(Duration::from_nanos(interval_ns.unsigned_abs()), JITTER_MAX, &key.to_string());
-        let mut history = History::new(Arc::clone(&definition), schedule, start.timing, start.origin, start.time);
+        let mut history = History::new(Arc::clone(&definition), schedule, start.timing, start.origin, start.time)
+            .with_query_offset(start.query_offset);
         history.merge_saved(&start.state, start.time);
         Self {
             key,
@@ -112,6 +116,7 @@ impl Group {
         for (index, rule) in status.rules.iter_mut().enumerate() {
             let progress = history.progress(index);
             rule.alerts = Arc::clone(&progress.alerts);
+            rule.log.clone_from(&progress.log);
             if rule.health == Health::Unknown && progress.succeeded > 0 && progress.succeeded == progress.evaluated {
                 rule.health = Health::Ok;
                 rule.evaluated = progress.evaluated;

@@ -5,6 +5,7 @@
 //!
 //! - `api`: the rules API, and the state of rules and alerts for Grafana.
 //! - `rules`: the rule store, in the bucket, in local files or in both.
+//! - `mutes`: the rules whose alerts the webhook does not get for a time.
 //! - `manager`: starts and stops the groups that the ring assigns to this ruler. `reload` reads them for it.
 //! - `worker`: drives the history of one `group`. `evaluate` runs one rule, with queries through `frontend`, and
 //!   `render` its templates. `quota` bounds the memory of groups and alerts.
@@ -32,7 +33,8 @@
 //! 5. [`crate::worker`]: `run()` carries out those decisions for one group.
 //! 6. [`mod@crate::evaluate`]: `evaluate()` runs one rule through a query frontend, and has its templates rendered on a
 //!    worker.
-//! 7. [`crate::notify`]: `send()` relabels alerts and queues them for each Alertmanager.
+//! 7. [`crate::notify`]: `send()` relabels alerts and queues them for each Alertmanager. A webhook's messages
+//!    wait in `crates/core/rules/src/outbox.rs`.
 //! 8. [`crate::remote`]: `write()` queues recorded samples on disk for each receiver.
 //! 9. [`crate::checkpoint`]: `run()` copies the state of all groups to the bucket and the disk, and from the other
 //!    rulers.
@@ -49,6 +51,7 @@ mod manager;
 mod metrics;
 #[cfg(test)]
 mod mock_server;
+mod mutes;
 mod names;
 mod notify;
 mod quota;
@@ -69,3 +72,4 @@ mod worker;
 
 pub use notify::{Delivery, GivenUp};
 pub use service::{Ruler, RulerError, RulerParts};
+pub use skald_rules::Ingesters;

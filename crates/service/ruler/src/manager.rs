@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use skald_ring::RingView;
 use skald_rules::{Origin, RuleGroup, plausible};
-use tokio::{sync::watch, time::timeout};
-use tokio_util::task::AbortOnDropHandle;
+use tokio::{sync::watch, task::JoinHandle, time::timeout};
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::{
     group::{Group, Start},
@@ -33,8 +33,9 @@ pub(crate) struct Manager {
 
 struct Running {
     group: Arc<Group>,
-    /// Dropping it aborts the evaluation at its current await point. At worst this interrupts a request.
-    task: AbortOnDropHandle<()>,
+    task: JoinHandle<()>,
+    /// Dropping it makes the task abandon its evaluations, and publish its last results.
+    _stop: DropGuard,
 }
 
 impl Manager {
@@ -47,7 +48,9 @@ impl Manager {
         let shared = Arc::clone(&self.shared);
         let (sender, mut latest) = watch::channel(Arc::<Reloaded>::default());
         let reconciling = async {
-            let _ = timeout(FIRST_LOAD_WAIT, latest.changed()).await;
+            // Without the mutes, a restart would send their alerts.
+            let _ =
+                timeout(FIRST_LOAD_WAIT, futures::future::join(latest.changed(), shared.mutes.first_refresh())).await;
             let mut idle_ticks = shared.clock.ticks(IDLE_RING_PERIOD);
             loop {
                 let reloaded = Arc::clone(&latest.borrow_and_update());
@@ -60,7 +63,7 @@ impl Manager {
                 }
             }
         };
-        tokio::join!(reload::run(&shared, sender), reconciling);
+        tokio::join!(reload::run(&shared, sender), reload::mutes(&shared), reconciling);
     }
 
     /// Stops the groups that were deleted or belong to another ruler, and starts the new ones.
@@ -85,6 +88,11 @@ impl Manager {
         }
         self.shared.notifier.close_idle();
         self.shared.notifier.update_webhooks();
+        // The messages of a deleted group are still sent.
+        let has_messages = |key: &_| self.shared.checkpoints.table.get(key).outbox.waiting().next().is_some();
+        self.shared
+            .notifier
+            .retain_groups(|key| self.running.contains_key(key) || self.owns(key, &view) && has_messages(key));
         self.shared.remote.close_idle();
         *self.shared.in_effect.lock() = rules;
         self.has_loaded = reloaded.time > 0;
@@ -139,7 +147,7 @@ impl Manager {
     fn ensure_running(&mut self, key: &GroupKey, definition: &Arc<RuleGroup>, view: &RingView) {
         let shared = Arc::clone(&self.shared);
         let known = shared.checkpoints.table.get(key);
-        if let Some(Running { group, task }) = self.running.get(key)
+        if let Some(Running { group, task, .. }) = self.running.get(key)
             && group.definition == *definition
             && group.started >= known.deleted
             && !task.is_finished()
@@ -152,6 +160,7 @@ impl Manager {
             origin: self.origin(key, view, now),
             state: known.state,
             timing: shared.timing,
+            query_offset: shared.query_offset(&key.tenant, definition),
         };
         let group = Arc::new(Group::new(
             key.clone(),
@@ -162,8 +171,9 @@ impl Manager {
             &shared.results,
         ));
         tracing::info!(group = %key, rules = group.len(), "a rule group is evaluated here");
-        let task = AbortOnDropHandle::new(tokio::spawn(worker::run(Arc::clone(&group), shared)));
-        self.running.insert(key.clone(), Running { group: Arc::clone(&group), task });
+        let stop = CancellationToken::new();
+        let task = self.shared.group_tasks.spawn(worker::run(Arc::clone(&group), shared, stop.clone()));
+        self.running.insert(key.clone(), Running { group: Arc::clone(&group), task, _stop: stop.drop_guard() });
         self.shared.running.lock().insert(key.clone(), group);
     }
 }

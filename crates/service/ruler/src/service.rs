@@ -11,11 +11,11 @@ use skald_memory::Memory;
 use skald_model::TenantId;
 use skald_monitor::Monitor;
 use skald_ring::RingView;
-use skald_rules::Timing;
+use skald_rules::{Ingesters, Timing};
 use skald_runtime::{Clock, restarting};
 use skald_server::Workers;
-use tokio::{sync::Notify, task::JoinHandle};
-use tokio_util::sync::CancellationToken;
+use tokio::{sync::Notify, task::JoinHandle, time::timeout};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     api,
@@ -24,6 +24,7 @@ use crate::{
     links::Links,
     manager::Manager,
     metrics::Metrics,
+    mutes::Mutes,
     notify::{Delivery, Notifier, Relay},
     quota::Quota,
     remote::{RemoteWriter, Targets},
@@ -37,6 +38,9 @@ use crate::{
 
 /// Checkpoints per [`RulerParts::renewal`] while no alert changes. Evaluations after the last are repeated in a crash.
 const CHECKPOINTS_PER_RENEWAL: u32 = 6;
+
+/// Longest wait of a shutdown for the last results of groups, whose samples go to the disk first.
+const LAST_RESULTS_WAIT: Duration = Duration::from_secs(2);
 
 /// Dependencies of a ruler.
 pub struct RulerParts<'r> {
@@ -66,6 +70,8 @@ pub struct RulerParts<'r> {
     pub limits: LimitsHandle,
     /// Returns the current ring of rulers. Its replication factor is 1.
     pub ring: Arc<dyn Fn() -> RingView + Send + Sync>,
+    /// Returns the ingesters that run now, if any. Rules wait for a while after all were down.
+    pub ingesters: Arc<dyn Fn() -> Option<Ingesters> + Send + Sync>,
     /// The health of the process. The ruler probes its frontends, receivers and relays for it.
     pub monitor: Monitor,
     /// The memory budget of the process.
@@ -139,8 +145,12 @@ impl Ruler {
         let checkpoints =
             Checkpoints::open(table, Arc::clone(&parts.store), parts.wal_dir, rulers.clone(), metrics.clone()).await;
         let relay = Relay::new(rulers.clone(), parts.monitor.clone());
+        let mutes = Arc::new(Mutes::new(Arc::clone(&parts.store), parts.clock.clone()));
+        let (receivers, table) = (config.alertmanager.clone(), Arc::clone(&checkpoints.table));
+        let notifier = Notifier::new(receivers, parts.limits.clone(), parts.renewal, metrics.clone(), table);
         let shared = Arc::new(Shared {
             rulers,
+            ingesters: parts.ingesters,
             renewal: parts.renewal,
             timing,
             clock: parts.clock,
@@ -153,16 +163,18 @@ impl Ruler {
             rules,
             checkpoints,
             searches: SearchStore(Arc::clone(&parts.store)),
+            mutes,
             saved_alerts: AlertStore::new(parts.store),
             frontend: Frontend::new(parts.dialer, &parts.frontend_url, parts.token, parts.monitor)?,
             in_effect: Mutex::default(),
             links: Links::new(&config, &parts.frontend_url, parts.has_tenants),
-            notifier: Notifier::new(config.alertmanager.clone(), parts.limits.clone(), parts.renewal, metrics.clone())
-                .with_relay(relay),
+            notifier: notifier.with_relay(relay),
             limits: parts.limits,
             remote,
             metrics,
             running: Mutex::default(),
+            writing: Default::default(),
+            group_tasks: TaskTracker::new(),
             changed: Notify::new(),
             config,
         });
@@ -188,8 +200,10 @@ impl Ruler {
         self.shared.notifier.all_deliveries()
     }
 
-    /// Saves a checkpoint, with a timeout. Call it before leaving the ring, so that the next owners find it.
+    /// Stops posting to webhooks and saves a checkpoint, each with a timeout. Call it before leaving the ring, so that the
+    /// next owners find it, and repeat no message.
     pub async fn prepare_hand_over(&self) {
+        self.shared.notifier.stop_webhooks().await;
         self.shared.checkpoints.flush().await;
     }
 
@@ -201,7 +215,9 @@ impl Ruler {
             // An error is a panic of the task, which has already been logged.
             let _ = manager.await;
         }
-        tokio::join!(self.shared.notifier.shutdown(), self.shared.remote.shutdown(), self.shared.checkpoints.flush());
+        self.shared.group_tasks.close();
+        let _ = timeout(LAST_RESULTS_WAIT, self.shared.group_tasks.wait()).await;
+        tokio::join!(self.shared.notifier.shutdown(), self.shared.remote.shutdown(), self.prepare_hand_over());
     }
 }
 

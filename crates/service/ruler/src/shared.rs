@@ -5,12 +5,13 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use parking_lot::Mutex;
 use skald_config::{LimitsHandle, RulerConfig};
 use skald_memory::Memory;
-use skald_model::Timestamp;
+use skald_model::{TenantId, Timestamp};
 use skald_monitor::Monitor;
-use skald_rules::{Notification, Timing};
+use skald_rules::{Ingesters, Notification, RuleGroup, Timing};
 use skald_runtime::Clock;
 use skald_server::Workers;
 use tokio::sync::Notify;
+use tokio_util::task::TaskTracker;
 
 use crate::{
     checkpoint::Checkpoints,
@@ -18,6 +19,7 @@ use crate::{
     group::Group,
     links::Links,
     metrics::Metrics,
+    mutes::Mutes,
     notify::{Notifier, WireAlert},
     quota::Quota,
     remote::RemoteWriter,
@@ -31,6 +33,7 @@ use crate::{
 /// State shared by the parts of a ruler.
 pub(crate) struct Shared {
     pub(crate) rulers: Rulers,
+    pub(crate) ingesters: Arc<dyn Fn() -> Option<Ingesters> + Send + Sync>,
     pub(crate) config: Arc<RulerConfig>,
     pub(crate) renewal: Duration,
     pub(crate) timing: Timing,
@@ -49,6 +52,7 @@ pub(crate) struct Shared {
     pub(crate) checkpoints: Checkpoints,
     pub(crate) saved_alerts: AlertStore,
     pub(crate) searches: SearchStore,
+    pub(crate) mutes: Arc<Mutes>,
     pub(crate) frontend: Frontend,
     pub(crate) links: Links,
     pub(crate) notifier: Notifier,
@@ -58,6 +62,10 @@ pub(crate) struct Shared {
     pub(crate) in_effect: Mutex<RuleSet>,
     /// The groups that this ruler evaluates.
     pub(crate) running: Mutex<BTreeMap<GroupKey, Arc<Group>>>,
+    /// Each request that changes a group holds one of these, chosen by the group's token.
+    pub(crate) writing: [tokio::sync::Mutex<()>; 32],
+    /// The tasks of those groups, and of the ones that are stopping.
+    pub(crate) group_tasks: TaskTracker,
     /// Notified when this process changes the rules.
     pub(crate) changed: Notify,
 }
@@ -70,6 +78,11 @@ impl Shared {
             notification.ends_at = Timestamp(notification.ends_at).later_by(ahead).as_nanos();
         }
         WireAlert::new(notification, &self.config.external_labels, link)
+    }
+
+    /// The nanoseconds by which the queries of `group` lag their evaluation time.
+    pub(crate) fn query_offset(&self, tenant: &TenantId, group: &RuleGroup) -> i64 {
+        group.query_offset.unwrap_or_else(|| self.limits.for_tenant(tenant).ruler_evaluation_delay_duration).as_nanos()
     }
 
     /// Ends the history of deleted groups.

@@ -4,6 +4,8 @@
 mod costs;
 mod failures;
 mod files;
+mod on_call;
+mod messages;
 mod relay;
 mod searches;
 
@@ -38,6 +40,8 @@ use crate::{
 struct World {
     /// Value of the single sample that every query returns, or `None` for an empty result.
     value: Mutex<Option<f64>>,
+    /// Whether queries get 400.
+    is_refusing: Mutex<bool>,
     /// The number of queries so far.
     queries: Mutex<usize>,
     /// The warning of every result.
@@ -54,7 +58,10 @@ impl World {
     async fn serve(self: &Arc<Self>) -> String {
         let query = |State(world): State<Arc<Self>>, form: String| async move {
             if form.contains("unavailable") {
-                return Err(StatusCode::SERVICE_UNAVAILABLE);
+                return Err((StatusCode::SERVICE_UNAVAILABLE, ""));
+            }
+            if *world.is_refusing.lock() {
+                return Err((StatusCode::BAD_REQUEST, "unreadable value"));
             }
             *world.queries.lock() += 1;
             let element = |value: &f64| json!({"metric": {"app": "shop"}, "value": [0, value.to_string()]});
@@ -175,6 +182,7 @@ impl Member {
             ring: Arc::new(move || {
                 gossip.view(RULER_RING, &RingConfig { replication_factor: 1, ..RingConfig::default() })
             }),
+            ingesters: Arc::new(|| None),
             memory: skald_memory::Memory::new(128 << 20),
             clock: Clock::system(),
             registry: &mut Registry::default(),

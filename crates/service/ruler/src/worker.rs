@@ -2,14 +2,16 @@
 //! one thing.
 
 mod batch;
+mod messages;
 mod saved;
 
 use std::{sync::Arc, time::Duration};
 
 use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
-use skald_rules::{GroupState, Notification};
+use skald_rules::GroupState;
 use skald_server::query_text;
 use tokio::{sync::Notify, time::sleep};
+use tokio_util::sync::CancellationToken;
 
 use crate::{evaluate::Evaluated, group::Group, shared::Shared};
 use batch::Batch;
@@ -17,8 +19,8 @@ use batch::Batch;
 /// All groups poll at multiples of this time, so that idle ones wake the process together.
 const SHARED_POLL_NS: i64 = 1_000_000_000;
 
-/// Runs `group` until the future is dropped. The next task repeats the evaluations whose samples were not yet queued.
-pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>) {
+/// Runs `group` until `stop`. The next task goes on from the last result.
+pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>, stop: CancellationToken) {
     let alerts_changed = Notify::new();
     let mut merged = Arc::<GroupState>::default();
     let mut batch = Batch::first();
@@ -27,20 +29,58 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>) {
     let mut restoring = FuturesUnordered::new();
     let mut saving_alerts = FuturesUnordered::new();
     let mut writing = FuturesUnordered::new();
-    loop {
+    let mut taking_over = FuturesUnordered::new();
+    let (mut has_run, mut takes_over, mut was_waiting) = (false, false, false);
+    let (mut expire_at, mut publish_at) = (0, 0);
+    let mut muted = vec![false; group.len()];
+    while !stop.is_cancelled() {
         let now = shared.clock.now_ns();
         let known = shared.checkpoints.table.get(&group.key).state;
         if !Arc::ptr_eq(&known, &merged) {
             group.history.lock().merge_saved(&known, now);
             merged = known;
         }
+        group.history.lock().set_ingesters((shared.ingesters)());
         let actions = group.history.lock().poll(now);
         if actions.restore {
             evaluations.clear();
             saving_alerts.clear();
             restoring.clear();
             restoring.push(saved::restore(&group, &shared));
+            taking_over.clear();
+            if std::mem::take(&mut takes_over) {
+                // After a pause, another ruler may have sent the messages.
+                shared.notifier.retain_groups(|key| *key != group.key);
+            }
         }
+        if actions.is_running {
+            if !std::mem::replace(&mut has_run, true) {
+                // Even if no result is ever saved, the next ruler begins at the same time, and finds the same alerts.
+                let state = Arc::new(group.history.lock().state(now));
+                shared.checkpoints.table.publish(&group.key, group.started, state, true);
+            }
+            if !takes_over && shared.notifier.has_webhook(&group.key.tenant) {
+                takes_over = true;
+                taking_over.push(messages::take_over(&group, &shared));
+            }
+            messages::follow_mutes(&group, &shared, &mut muted, now);
+            if !(1..=shared.timing.resend).contains(&(expire_at - now)) {
+                expire_at = now + shared.timing.resend;
+                messages::expire(&group, &shared);
+            }
+        }
+        if actions.is_waiting {
+            if !was_waiting {
+                tracing::info!(group = %group.key, "a rule group waits for the lines of an outage of all ingesters");
+            }
+            evaluations.clear();
+            // The next ruler must know of the wait, and that the outage is over.
+            if now >= publish_at {
+                publish_at = now + SHARED_POLL_NS;
+                batch.open(now);
+            }
+        }
+        was_waiting = actions.is_waiting;
         if actions.missed > 0 {
             tracing::warn!(
                 group = %group.key, missed = actions.missed,
@@ -49,7 +89,7 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>) {
             );
             group.metrics.missed.inc_by(actions.missed);
         }
-        notify(&group, &shared, actions.notifications);
+        messages::notify(&group, &shared, actions.notifications);
         for evaluation in actions.evaluations {
             evaluations.push(group.evaluate(&shared, evaluation));
         }
@@ -70,8 +110,18 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>) {
             // Only what has been read may be replaced.
             Some(()) = restoring.next() => saving_alerts.push(saved::keep_saving(&group, &shared, &alerts_changed)),
             Some(()) = saving_alerts.next() => {}
+            Some(()) = taking_over.next() => {}
             Some(()) = writing.next() => {}
+            () = stop.cancelled() => {}
         }
+    }
+    // These may hold reads that other groups share.
+    drop((evaluations, restoring, saving_alerts, taking_over));
+    // Receivers have heard of these results, and a repeated evaluation may find others.
+    writing.next().await;
+    if has_run {
+        let state = group.history.lock().state(shared.clock.now_ns());
+        batch.write(&group, &shared, state, &alerts_changed).await;
     }
 }
 
@@ -87,6 +137,7 @@ fn finish(group: &Group, shared: &Shared, evaluated: Evaluated, batch: &mut Batc
         Ok(None) => {}
         Ok(Some(effect)) => {
             group.report(evaluation, duration, None, warning);
+            messages::report_changes(group, shared, evaluation.rule);
             batch.add(effect, query_time, now);
         }
         Err(error) => {
@@ -98,17 +149,5 @@ fn finish(group: &Group, shared: &Shared, evaluated: Evaluated, batch: &mut Batc
             group.report(evaluation, duration, Some(error), warning);
             batch.open(now);
         }
-    }
-}
-
-fn notify(group: &Group, shared: &Shared, notifications: Vec<(usize, Notification)>) {
-    let mut alerts = Vec::new();
-    for (rule, mut notification) in notifications {
-        let rule = &group.definition.rules[rule];
-        let link = shared.links.of_alert(&group.key.tenant, rule, &mut notification, shared.clock.now_ms());
-        alerts.push(shared.wire_alert(notification, link));
-    }
-    if !alerts.is_empty() {
-        shared.notifier.send(&group.key.tenant, alerts);
     }
 }

@@ -7,14 +7,17 @@ use prometheus_client::registry::Registry;
 use skald_gossip::LifecyclerConfig;
 use skald_model::TenantId;
 use skald_monitor::{Dependency, Work};
-use skald_ring::{RULER_RING, RingConfig};
-use skald_ruler::{Delivery, Ruler, RulerParts};
+use skald_ring::{INGESTER_RING, RULER_RING, Record, RingConfig, State};
+use skald_ruler::{Delivery, Ingesters, Ruler, RulerParts};
 use skald_server::RulerToken;
 
 use crate::{process::Process, shared::Shared};
 
 /// Maximum interval between reloads of rules, and between resends of alerts.
 const RENEWAL_MAX: Duration = Duration::from_mins(1);
+
+/// An ingester counts as running for this fraction of the heartbeat timeout after a heartbeat, which is three of them.
+const RUNNING_DIVISOR: u32 = 4;
 
 /// Deliveries that `/status` lists.
 const DELIVERIES_MAX: usize = 20;
@@ -25,6 +28,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let mut registry = Registry::default();
     // Needed even if this process has no users, because the frontends may be configured with users first.
     let token = RulerToken::random();
+    let (watched, assembled_ms) = (Arc::clone(&shared), shared.gossip.now_ms());
     let ruler = Ruler::start(RulerParts {
         id: shared.identity.id.clone(),
         config: shared.config.ruler.clone(),
@@ -39,6 +43,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         store: process.store().await?,
         limits: shared.limits.clone(),
         ring: Arc::new(move || gossip.view(RULER_RING, &ring)),
+        ingesters: Arc::new(move || ingesters(&watched, assembled_ms)),
         monitor: shared.monitor.clone(),
         memory: shared.memory.clone(),
         clock: shared.clock.clone(),
@@ -68,6 +73,27 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     shared.join_as(member, &process.lifecycle).await?;
     process.lifecycle.add_drain_step("checkpoint of rules", move || async move { leaving.prepare_hand_over().await });
     Ok(())
+}
+
+/// The ingesters that take lines, or else those that are starting. One in this process has replayed its log until the
+/// ruler was assembled.
+fn ingesters(shared: &Shared, assembled_ms: u64) -> Option<Ingesters> {
+    let rings = shared.gossip.snapshot();
+    let silence_max = shared.ring.heartbeat_timeout / RUNNING_DIVISOR;
+    let oldest_ms = shared.gossip.now_ms().saturating_sub(silence_max.as_millis() as u64);
+    let running = || {
+        let records = rings.records(INGESTER_RING).filter(|record| record.seen_ms >= oldest_ms);
+        records.filter(|record| !matches!(record.instance.state, State::Leaving | State::Left))
+    };
+    let are_ready = running().any(|record| record.instance.state == State::Active);
+    let counted = || running().filter(|record| !are_ready || record.instance.state == State::Active);
+    let started_ms = |record: &Record| match record.instance.incarnation {
+        Some(incarnation) if incarnation == shared.identity.incarnation => assembled_ms,
+        other => other.map_or(0, |incarnation| incarnation.started_ms),
+    };
+    let nanos = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(1_000_000);
+    let (since, seen) = (counted().map(started_ms).min()?, counted().map(|record| record.seen_ms).max()?);
+    Some(Ingesters { since: nanos(since), seen: nanos(seen), are_ready })
 }
 
 /// Lists the failed `deliveries` first.

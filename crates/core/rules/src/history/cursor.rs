@@ -47,8 +47,9 @@ fn oldest(schedule: &Schedule, now: i64) -> i64 {
 }
 
 impl Cursor {
-    /// Returns the time to evaluate, if one is due. `next` is the first time that the rule's history lacks.
-    pub(super) fn begin(&mut self, next: i64, schedule: &Schedule, now: i64) -> Option<i64> {
+    /// Returns the time to evaluate, if one is due. `next` is the first time that the rule's history lacks. The
+    /// catch-up reaches back further by the time for which evaluations have `waited`.
+    pub(super) fn begin(&mut self, next: i64, schedule: &Schedule, waited: i64, now: i64) -> Option<i64> {
         let present = schedule.last_due(now);
         if self.running.is_some() {
             return None;
@@ -61,7 +62,7 @@ impl Cursor {
             Mode::Failing { retry_at } if now < retry_at => return None,
             Mode::Failing { .. } | Mode::Skipping => present,
             _ if self.behind_since.is_some_and(|since| now - since > CATCH_UP_BUDGET_NS) => present,
-            Mode::InOrder | Mode::Recovered => next.max(oldest(schedule, now)),
+            Mode::InOrder | Mode::Recovered => next.max(oldest(schedule, now - waited)),
         };
         let is_probe = matches!(self.mode, Mode::Failing { .. }) && next < present;
         self.running = Some(Attempt { time, is_present: time == present, is_probe });

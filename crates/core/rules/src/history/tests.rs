@@ -39,6 +39,8 @@ struct Driver {
     /// The second of each notification, and whether it says firing.
     sent: Vec<(i64, bool)>,
     missed: u64,
+    /// The start of the ingesters, and the second from which they are ready.
+    ingesters: Option<(i64, i64)>,
 }
 
 impl Driver {
@@ -49,7 +51,8 @@ impl Driver {
         let mut history =
             History::new(group(rules), schedule, Timing { resend: 60 * S, failover: 60 * S }, origin, now);
         assert!(history.poll(now).restore);
-        Self { history, now, latency: 0, running: Vec::new(), recorded: Vec::new(), sent: Vec::new(), missed: 0 }
+        let (running, recorded, sent) = Default::default();
+        Self { history, now, latency: 0, running, recorded, sent, missed: 0, ingesters: Some((-1000, -1000)) }
     }
 
     fn restored(rules: &str, at: i64, saved: &GroupState) -> Self {
@@ -67,6 +70,11 @@ impl Driver {
     /// Runs up to and including second `end`. `query` gets the rule and the evaluation time.
     fn until(mut self, end: i64, query: impl Fn(usize, i64) -> RuleResult) -> Self {
         while second(self.now) <= end {
+            self.history.set_ingesters(self.ingesters.map(|(since, ready)| Ingesters {
+                since: START + since * S,
+                seen: self.now,
+                are_ready: ready <= second(self.now),
+            }));
             let actions = self.history.poll(self.now);
             self.missed += actions.missed;
             self.sent.extend(actions.notifications.iter().map(|(_, sent)| (second(self.now), sent.ends_at > self.now)));
@@ -224,4 +232,69 @@ fn a_wrong_clock_or_another_interval_goes_on_at_the_present() {
         assert_eq!(driver.recorded, [2000, 2010]);
         assert_eq!(driver.missed, 0);
     }
+}
+
+#[test]
+fn a_new_rule_begins_at_its_next_evaluation_time() {
+    let rules = format!("{{alert: New, expr: 'vector(1)'}}, {RULE}");
+    let (fresh, old) = (GroupState::default(), Driver::firing(RULE).state());
+    // The saved alerts do not say which rules the group had.
+    let mut backup = SavedAlerts::of(&old).into_state(&group(&rules), 10 * S);
+    backup.reset_rules_missing_in(&old);
+    for origin in [Origin::Created, Origin::Existing, Origin::Orphaned(START + 60 * S)] {
+        for (saved, at) in [&fresh, &old, &backup].into_iter().flat_map(|saved| (91..=100).map(move |at| (saved, at))) {
+            for (offset, expect) in [(0, "Firing 100"), (20, "Firing 120")] {
+                let mut driver = Driver::waiting(&rules, at, origin);
+                driver.history = driver.history.with_query_offset(offset * S);
+                driver.history.merge_saved(saved, driver.now);
+                driver.history.restored(true, driver.now);
+                let alerts = driver.until(120, |_, _| found(1)).alerts();
+                assert!(alerts.starts_with(expect), "{origin:?} at {at}: {alerts}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_next_ruler_begins_at_the_same_time_though_no_evaluation_was_saved() {
+    let early = Driver::restored(RULE, 3, &GroupState::default()).state();
+    let late = Driver::restored(RULE, 23, &GroupState::default()).state();
+    for saved in [early.merged(&late, START + 90 * S, 0), late.merged(&early, START + 90 * S, 0), early] {
+        assert_eq!(Driver::restored(RULE, 95, &saved).until(95, |_, _| found(1)).alerts(), "Firing 10");
+    }
+}
+
+#[test]
+fn evaluations_wait_as_long_as_all_ingesters_were_down_and_skip_no_time() {
+    // All stops at second 50. (start of the ingesters, their readiness, start of the ruler, end of the wait)
+    for (since, ready, back, resumed) in [
+        (-1000, -1000, 150, 150),
+        (40, 40, 150, 150),
+        (150, 150, 150, 250),
+        (150, 170, 150, 288),
+        (600, 600, 600, 900),
+        (60, 60, 600, 600),
+        (150, 9999, 150, 750),
+    ] {
+        let restart =
+            |at, state: &GroupState| Driver { ingesters: Some((since, ready)), ..Driver::restored(RULE, at, state) };
+        let waiting = restart(back, &Driver::firing(RULE).state()).until(resumed - 1, |_, _| found(0));
+        assert_eq!(waiting.recorded, [], "{since} {ready} {back}");
+        assert!(waiting.sent.iter().all(|(_, is_firing)| *is_firing));
+        assert!(waiting.sent.len() as i64 >= (resumed - back) / 60, "Alertmanager would let the alert expire");
+        // Another ruler takes over the rest of the wait.
+        let next = restart(resumed - 1, &waiting.state()).until(resumed - 1, |_, _| found(1));
+        assert_eq!(next.recorded.is_empty(), resumed > back, "{since} {ready} {back}");
+        let done = next.until(resumed, |_, _| found(1));
+        assert_eq!(done.recorded, Vec::from_iter((60..=resumed).step_by(10)), "{since} {ready} {back}");
+        assert_eq!(done.alerts(), "Firing 0");
+    }
+}
+
+#[test]
+fn a_ruler_that_outlives_all_ingesters_waits_too() {
+    let down = Driver { ingesters: None, ..Driver::firing(RULE) }.until(99, |_, _| unavailable());
+    let back = Driver { ingesters: Some((100, 100)), ..down }.until(149, |_, _| found(0));
+    assert_eq!(back.recorded.last(), Some(&50));
+    assert_eq!(back.until(150, |_, _| found(1)).recorded, Vec::from_iter((0..=150).step_by(10)));
 }

@@ -75,7 +75,7 @@ impl Bucket {
         if merged.as_ref().err().is_none_or(|error| error.kind() == io::ErrorKind::InvalidData) {
             self.merged.lock().insert(key.to_owned());
         }
-        merged.map(|()| true)
+        merged.map(|_| true)
     }
 
     /// Saves the table in place of the checkpoints that were merged into it. Returns its size in bytes.

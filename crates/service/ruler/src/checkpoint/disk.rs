@@ -51,5 +51,5 @@ impl Disk {
 }
 
 async fn read(file: &Path, table: &Arc<Table>) -> io::Result<()> {
-    merge_into(table, fs::read(file).await?.into()).await
+    merge_into(table, fs::read(file).await?.into()).await.map(drop)
 }

@@ -42,14 +42,20 @@ pub(crate) async fn encode(entries: Entries) -> io::Result<Bytes> {
     Ok(encoded.await??.into())
 }
 
-/// Decodes a checkpoint and merges it into `table`.
+/// Decodes a checkpoint and merges it into `table`. Returns its groups, without the removed ones.
 ///
 /// # Errors
 /// Of the kind `InvalidData` if it is damaged.
-pub(super) async fn merge_into(table: &Arc<Table>, body: Bytes) -> io::Result<()> {
+pub(super) async fn merge_into(table: &Arc<Table>, body: Bytes) -> io::Result<Vec<GroupKey>> {
     let table = Arc::clone(table);
-    let merged = blocking(move || decode(&body).map(|entries| table.merge(entries))).await?;
-    merged.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+    let merged = blocking(move || {
+        let entries = decode(&body)?;
+        let groups =
+            entries.iter().filter(|(_, entry)| entry.definition.is_some()).map(|(key, _)| key.clone()).collect();
+        table.merge(entries);
+        io::Result::Ok(groups)
+    });
+    merged.await?.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
 }
 
 fn decode(body: &[u8]) -> io::Result<Entries> {

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use skald_rules::{GroupState, RuleGroup, plausible};
+use skald_rules::{GroupState, Outbox, RuleGroup, plausible};
 use skald_runtime::Clock;
 use tokio::sync::watch;
 
@@ -27,6 +27,9 @@ pub(crate) struct Entry {
     /// When the latest ruler began to run the group.
     started: i64,
     pub(crate) state: Arc<GroupState>,
+    /// It outlasts the deletion of the group.
+    #[serde(default)]
+    pub(crate) outbox: Arc<Outbox>,
 }
 
 /// Numbers of this ruler's changes to the table.
@@ -90,6 +93,19 @@ impl Table {
         self.change(key, Entry { started, state, ..Entry::default() }, is_urgent);
     }
 
+    /// Changes the outbox of a group, given the time. Returns false if it is the same afterwards.
+    pub(crate) fn change_outbox(&self, key: &GroupKey, change: impl FnOnce(&mut Outbox, i64)) -> bool {
+        // The copy is merged back, so the lock is not held meanwhile.
+        let before = self.get(key).outbox;
+        let mut outbox = Outbox::clone(&before);
+        change(&mut outbox, self.clock.now_ns());
+        let has_changed = outbox != *before;
+        if has_changed {
+            self.change(key, Entry { outbox: Arc::new(outbox), ..Entry::default() }, true);
+        }
+        has_changed
+    }
+
     fn change(&self, key: &GroupKey, entry: Entry, is_urgent: bool) {
         self.merge_entry(key.clone(), entry);
         self.changes.send_modify(|changes| {
@@ -105,6 +121,9 @@ impl Table {
         if plausible(other.loaded, now) > plausible(entry.loaded, now) {
             entry.definition = other.definition;
             entry.loaded = other.loaded;
+        }
+        if *other.outbox != Outbox::default() && other.outbox != entry.outbox {
+            Arc::make_mut(&mut entry.outbox).merge(&other.outbox, now);
         }
         entry.deleted = entry.deleted.max(other.deleted);
         if entry.started < entry.deleted {

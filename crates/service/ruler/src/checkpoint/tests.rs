@@ -49,6 +49,19 @@ async fn the_stored_sample_opens_and_damage_is_noticed() {
     }
 }
 
+#[tokio::test]
+async fn the_stored_outbox_opens_and_is_written_as_it_was() {
+    let sample = include_str!("../../samples/outbox.json");
+    let table = table();
+    table.define(&key("g"), Some(&definition()), 1);
+    table.change_outbox(&key("g"), |outbox, _| *outbox = serde_json::from_str(sample).unwrap());
+    let next = self::table();
+    format::merge_into(&next, encode(table.entries()).await.unwrap()).await.unwrap();
+    let outbox = next.get(&key("g")).outbox;
+    assert_eq!(Vec::from_iter(outbox.waiting().map(|message| message.is_firing())), [false]);
+    assert_eq!(serde_json::to_value(&outbox).unwrap(), serde_json::from_str::<serde_json::Value>(sample).unwrap());
+}
+
 #[test]
 fn a_group_keeps_its_state_only_over_a_short_removal() {
     // (deleted through the API, time of its return, last evaluation afterwards)

@@ -1,144 +1,179 @@
-//! The alerts that wait for one receiver.
+//! The messages that wait for one tenant's webhook on this ruler.
 //!
-//! Alertmanager gets every resend, and its alerts leave the backlog when their request begins. A webhook gets each
-//! *event*, the start or the end of an alert, once. An event stays until it is accepted or given up, so it outlasts an
-//! outage, and the resends meanwhile cannot push it out.
+//! They stay in the outboxes of their groups, and so in checkpoints, until they are accepted or given up. The backlog
+//! knows which groups this ruler sends for, puts their messages in order, and bounds their size.
 
 use std::{
-    collections::{HashMap, HashSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     sync::Arc,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use jiff::Timestamp;
+use parking_lot::Mutex;
+use skald_limits::Period;
+use skald_model::Labels;
+use skald_rules::Message;
+use tokio::sync::Notify;
 
-use super::{
-    WireAlert,
-    delivery::GivenUp,
-    digest::{cut, name_of},
-    webhook::hash,
-};
+use super::{WireAlert, delivery::GivenUp, losses::Losses, receiver::Receiver};
+use crate::{checkpoint::Table, rules::GroupKey};
 
-/// Time after which an alert that still fires is posted again. It is Alertmanager's default.
-const REPEAT_INTERVAL: Duration = Duration::from_hours(4);
+/// Maximum memory of the waiting messages. Beyond it the oldest are given up. Each slows down every checkpoint.
+pub(super) const BYTES_MAX: usize = 16 << 20;
 
-/// Limit on the remembered events of one webhook. Further ones are posted with each resend.
-const REMEMBERED_MAX: usize = 100_000;
+type Stored = (Arc<GroupKey>, Arc<Message>);
 
-/// Limits on the record of what was given up: the number of rules, the length of their names, and the age.
-const GIVEN_UP_MAX: usize = 20;
-const NAME_BYTES_MAX: usize = 400;
-const GIVEN_UP_KEPT: Duration = Duration::from_hours(24);
+pub(super) struct Backlog {
+    table: Arc<Table>,
+    /// Time after which a message that was given up is tried again.
+    resend: Duration,
+    state: Mutex<State>,
+    pub(super) filled: Notify,
+}
 
 #[derive(Default)]
-pub(super) struct Backlog {
-    pub(super) alerts: VecDeque<Arc<WireAlert>>,
-    /// The events in `alerts`, for a webhook.
-    queued: HashSet<u64>,
-    /// The events that the webhook has accepted, with the time at which it did.
-    accepted: HashMap<u64, Instant>,
-    /// The latest last.
-    losses: VecDeque<Loss>,
-}
-
-/// The events of one rule that were given up. A resend that is given up again is the same event.
-struct Loss {
-    name: String,
-    events: HashSet<u64>,
-    /// The time of the last.
-    time: Timestamp,
-}
-
-impl Loss {
-    fn is_recent(&self) -> bool {
-        Timestamp::now().duration_since(self.time).unsigned_abs() < GIVEN_UP_KEPT
-    }
+struct State {
+    groups: BTreeSet<Arc<GroupKey>>,
+    /// The groups with a message in the current request.
+    in_flight: BTreeSet<Arc<GroupKey>>,
+    /// Test messages, which have no group. Each gets one round of attempts.
+    unstored: Vec<Arc<WireAlert>>,
+    /// The waiting alerts over which the webhook has failed, each with its turn.
+    deferred: HashMap<Labels, u64>,
+    losses: Losses,
 }
 
 impl Backlog {
-    /// Adds the `alerts` that are news to a webhook. Gives up the oldest beyond `capacity`, and returns their number.
-    pub(super) fn add_events(&mut self, alerts: &[Arc<WireAlert>], capacity: usize) -> usize {
-        for alert in alerts {
-            let event = event(alert);
-            if self.accepted.get(&event).is_none_or(|at| at.elapsed() >= REPEAT_INTERVAL) && self.queued.insert(event) {
-                self.alerts.push_back(Arc::clone(alert));
+    pub(super) fn new(table: Arc<Table>, resend: Duration) -> Self {
+        Self { table, resend, state: Mutex::default(), filled: Notify::new() }
+    }
+
+    pub(super) fn add_group(&self, key: &GroupKey) {
+        self.state.lock().groups.insert(Arc::new(key.clone()));
+    }
+
+    pub(super) fn retain_groups(&self, keep: impl Fn(&GroupKey) -> bool) {
+        self.state.lock().groups.retain(|key| keep(key));
+    }
+
+    /// Returns true if a message of the group may be posted, or is being posted.
+    pub(super) fn sends_for(&self, key: &GroupKey) -> bool {
+        let state = self.state.lock();
+        state.groups.contains(key) || state.in_flight.contains(key)
+    }
+
+    pub(super) fn add_unstored(&self, alerts: &[Arc<WireAlert>]) {
+        self.state.lock().unstored.extend_from_slice(alerts);
+    }
+
+    /// The number of waiting messages.
+    pub(super) fn count(&self) -> usize {
+        let state = self.state.lock();
+        state.unstored.len()
+            + state.groups.iter().map(|key| self.table.get(key).outbox.waiting().count()).sum::<usize>()
+    }
+
+    /// Gives up the oldest messages beyond [`BYTES_MAX`], and returns their number.
+    pub(super) fn trim(&self) -> usize {
+        let mut waiting = self.waiting(&self.state.lock());
+        let mut bytes: usize = waiting.iter().map(|(_, message)| message.bytes()).sum();
+        if bytes <= BYTES_MAX {
+            return 0;
+        }
+        waiting.sort_by_key(|(_, message)| message.queued);
+        let mut excess = Vec::new();
+        for (group, message) in waiting {
+            if bytes > BYTES_MAX {
+                bytes -= message.bytes();
+                excess.push(Arc::new(WireAlert::of_message(group, message)));
             }
         }
-        let excess = Vec::from_iter(self.alerts.iter().take(self.alerts.len().saturating_sub(capacity)).cloned());
-        self.give_up(&excess)
+        self.give_up(&excess);
+        excess.len()
     }
 
-    /// Returns the oldest events, up to the second of any alert. One message cannot say in which order two happened.
-    pub(super) fn distinct(&self, count_max: usize) -> Vec<Arc<WireAlert>> {
-        let mut seen = HashSet::new();
-        self.alerts.iter().take(count_max).take_while(|alert| seen.insert(hash(&alert.labels))).cloned().collect()
+    /// Returns the messages for the next request. They are in flight until [`Backlog::end_request`].
+    pub(super) fn begin_request(&self, receiver: Receiver, count_max: usize) -> Vec<Arc<WireAlert>> {
+        let mut state = self.state.lock();
+        let mut waiting = self.waiting(&state);
+        let labels: HashSet<&Labels> = waiting.iter().map(|(_, message)| &message.notification.labels).collect();
+        state.deferred.retain(|deferred, _| labels.contains(deferred));
+        waiting.sort_by_cached_key(|(_, message)| {
+            let labels = &message.notification.labels;
+            (state.deferred.get(labels).copied(), message.queued, labels.clone())
+        });
+        let stored = waiting.into_iter().map(|(group, message)| Arc::new(WireAlert::of_message(group, message)));
+        let alerts = state.unstored.iter().cloned().chain(stored);
+        let batch = match receiver {
+            // A chat message counts any number of alerts, and lists those of a rule in order.
+            Receiver::Chat(chat) if count_max > 1 => {
+                let mut batch = alerts.collect();
+                chat.remove_surplus(&mut batch);
+                batch
+            }
+            // One message cannot say in which order two changes of an alert happened.
+            _ => {
+                let mut seen = HashSet::new();
+                alerts.take(count_max).take_while(|alert| seen.insert(alert.labels.clone())).collect()
+            }
+        };
+        state.in_flight = batch.iter().filter_map(|alert| Some(Arc::clone(&alert.stored.as_ref()?.0))).collect();
+        batch
     }
 
-    /// Moves all events of the oldest alert to the end.
-    pub(super) fn rotate(&mut self) {
-        let Some(first) = self.alerts.front().cloned() else { return };
-        self.alerts.make_contiguous().sort_by_key(|alert| alert.labels == first.labels);
+    pub(super) fn end_request(&self) {
+        self.state.lock().in_flight.clear();
+    }
+
+    /// Moves all messages of `alert` to the end.
+    pub(super) fn defer(&self, alert: &WireAlert) {
+        let Some((_, message)) = &alert.stored else { return };
+        let deferred = &mut self.state.lock().deferred;
+        let turn = deferred.values().max().map_or(0, |last| last + 1);
+        deferred.insert(message.notification.labels.clone(), turn);
     }
 
     /// Removes a `batch` that the webhook has accepted.
-    pub(super) fn accept(&mut self, batch: &[Arc<WireAlert>]) {
-        self.remove(batch);
-        self.accepted.retain(|_, at| at.elapsed() < REPEAT_INTERVAL);
-        let room = REMEMBERED_MAX - self.accepted.len();
-        let events = Vec::from_iter(batch.iter().map(|alert| event(alert)));
-        self.accepted.extend(events.iter().take(room).map(|&event| (event, Instant::now())));
-        self.losses.retain_mut(|loss| {
-            for event in &events {
-                loss.events.remove(event);
-            }
-            !loss.events.is_empty()
-        });
+    pub(super) fn accept(&self, batch: &[Arc<WireAlert>]) {
+        self.remove(batch, true);
+        self.state.lock().losses.remove(batch);
     }
 
-    /// Removes the events of `batch` that still wait, and returns their number. A resend may bring them back.
-    pub(super) fn give_up(&mut self, batch: &[Arc<WireAlert>]) -> usize {
-        let removed = self.remove(batch);
-        self.losses.retain(Loss::is_recent);
-        // The sender of a test message learns its result.
-        for alert in removed.iter().filter(|alert| alert.reporter.is_none()) {
-            let name = cut(name_of(alert).to_owned(), NAME_BYTES_MAX);
-            let known = self.losses.iter().position(|loss| loss.name == name).and_then(|at| self.losses.remove(at));
-            let mut events = known.map(|loss| loss.events).unwrap_or_default();
-            if events.len() < REMEMBERED_MAX {
-                events.insert(event(alert));
-            }
-            self.losses.push_back(Loss { name, events, time: Timestamp::now() });
-            if self.losses.len() > GIVEN_UP_MAX {
-                self.losses.pop_front();
-            }
-        }
-        removed.len()
+    /// Removes a `batch` that it has not. A resend may bring the last message of each alert back.
+    pub(super) fn give_up(&self, batch: &[Arc<WireAlert>]) {
+        self.remove(batch, false);
+        self.state.lock().losses.add(batch);
     }
 
-    /// Returns the rules whose events were given up recently, and have not arrived since.
     pub(super) fn given_up(&self) -> Vec<GivenUp> {
-        let shown = |Loss { name, events, time }: &Loss| GivenUp {
-            alert: name.clone(),
-            messages: events.len() as u64,
-            time: format!("{time:.3}"),
-        };
-        self.losses.iter().filter(|loss| loss.is_recent()).map(shown).collect()
+        self.state.lock().losses.given_up()
     }
 
-    pub(super) fn take_all(&mut self) -> Vec<Arc<WireAlert>> {
-        self.queued.clear();
-        std::mem::take(&mut self.alerts).into()
-    }
-
-    fn remove(&mut self, batch: &[Arc<WireAlert>]) -> Vec<Arc<WireAlert>> {
-        let removed = Vec::from_iter(batch.iter().filter(|alert| self.queued.remove(&event(alert))).cloned());
-        if !removed.is_empty() {
-            self.alerts.retain(|alert| self.queued.contains(&event(alert)));
+    fn waiting(&self, state: &State) -> Vec<Stored> {
+        let mut waiting = Vec::new();
+        for key in &state.groups {
+            waiting.extend(self.table.get(key).outbox.waiting().map(|message| (Arc::clone(key), Arc::clone(message))));
         }
-        removed
+        waiting
     }
-}
 
-fn event(alert: &WireAlert) -> u64 {
-    hash((&alert.labels, &alert.starts_at, alert.is_resolved))
+    fn remove(&self, batch: &[Arc<WireAlert>], is_accepted: bool) {
+        self.state.lock().unstored.retain(|alert| !batch.iter().any(|removed| Arc::ptr_eq(alert, removed)));
+        let mut groups: BTreeMap<&GroupKey, Vec<&Message>> = BTreeMap::new();
+        for (group, message) in batch.iter().filter_map(|alert| alert.stored.as_ref()) {
+            groups.entry(group).or_default().push(message);
+        }
+        for (group, messages) in groups {
+            self.table.change_outbox(group, |outbox, now| {
+                for message in messages {
+                    if is_accepted {
+                        outbox.accept(message, now);
+                    } else {
+                        // Half the interval, so that the next resend is never too early.
+                        outbox.remove(message, now + Period(self.resend / 2).as_nanos(), now);
+                    }
+                }
+            });
+        }
+    }
 }

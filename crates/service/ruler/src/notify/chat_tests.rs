@@ -26,7 +26,9 @@ use skald_rules::Notification;
 use super::{
     Notifier, WireAlert,
     chat::Chat,
-    queue::{AlertQueue, AlertQueueParts, Receiver},
+    receiver::{AlertQueueParts, Receiver},
+    sender::WebhookSender,
+    tests::{notifier_with, report},
 };
 use crate::{
     metrics::{Metrics, user},
@@ -143,7 +145,7 @@ fn alert(rule: &str, host: usize, line: &str, link: &str) -> WireAlert {
 
 fn notifier(config: AlertmanagerConfig) -> Notifier {
     let limits = LimitsHandle::new(LimitsTable::new(Limits::default()));
-    Notifier::new(config, limits, Duration::from_secs(600), Metrics::new(&mut Registry::default()))
+    notifier_with(config, limits, Duration::from_secs(600), Metrics::new(&mut Registry::default()))
 }
 
 /// Sends `alerts` twice, as a resend would, and returns the messages that the service has accepted.
@@ -153,10 +155,10 @@ async fn storm(format: WebhookFormat, alerts: Vec<WireAlert>) -> Vec<(String, St
     let mut chat = Chat::of(format).unwrap();
     chat.interval /= SPEED;
     let parts = AlertQueueParts { receiver: Receiver::Chat(chat), ..notifier.queue_parts(&tenant, &url) };
-    let queue = AlertQueue::start(parts, &notifier.senders);
-    let alerts: Vec<_> = alerts.into_iter().map(Arc::new).collect();
-    queue.push(&alerts);
-    queue.push(&alerts);
+    report(&notifier, &tenant, 1, &alerts);
+    report(&notifier, &tenant, 2, &alerts);
+    let sender = WebhookSender::start(parts, notifier.tenants.lock()[&tenant].backlog.clone(), &notifier.senders);
+    sender.wake();
     let is_done = || {
         assert_eq!(*service.refusals.lock(), Vec::<String>::new(), "{format:?}");
         (notifier.metrics.sent.get_or_create(&user(&tenant)).get() == alerts.len() as u64).then_some(())
@@ -211,7 +213,7 @@ async fn every_format_has_a_link_the_headers_and_lines_without_colour_codes() {
                 webhook_headers: BTreeMap::from([("Authorization".to_owned(), Secret::new("Bearer t"))]),
                 ..AlertmanagerConfig::default()
             });
-            notifier.send(&TenantId::new("t").unwrap(), vec![alert("A", 1, &line, link)]);
+            report(&notifier, &TenantId::new("t").unwrap(), 1, &[alert("A", 1, &line, link)]);
             let request = wait_for("message", || server.requests().pop()).await;
             notifier.shutdown().await;
             assert_eq!(request.headers[header::AUTHORIZATION], "Bearer t");
@@ -245,7 +247,7 @@ async fn a_refused_message_comes_again_after_the_requested_time() {
     let webhook_url = Secret::new(server.url.clone());
     let notifier = notifier(AlertmanagerConfig { webhook_url, webhook_format: Slack, ..AlertmanagerConfig::default() });
     let start = Instant::now();
-    notifier.send(&TenantId::new("t").unwrap(), vec![alert("A", 1, "", LINK)]);
+    report(&notifier, &TenantId::new("t").unwrap(), 1, &[alert("A", 1, "", LINK)]);
     let mut bodies = Vec::new();
     let has_both = || {
         bodies.extend(server.requests().into_iter().map(|request| request.body));

@@ -1,140 +1,20 @@
-//! A bounded queue of alerts for one Alertmanager or webhook, and the task that sends them.
+//! A bounded queue of alerts for one Alertmanager, and the task that sends them. It is in memory, because every firing
+//! alert is sent again within a minute.
 
-use std::{mem::DropGuard, sync::Arc, time::Duration};
+use std::{collections::VecDeque, mem::DropGuard, sync::Arc};
 
 use parking_lot::Mutex;
-use reqwest::{Client, RequestBuilder, StatusCode};
-use skald_model::TenantId;
-use skald_monitor::Dependency;
-use skald_ring::Instance;
-use skald_runtime::{Backoff, restarting};
-use skald_server::ORG_ID;
-use tokio::{
-    sync::Notify,
-    time::{Instant, sleep},
-};
+use skald_runtime::restarting;
+use tokio::{sync::Notify, time::sleep};
 use tokio_util::sync::CancellationToken;
-use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     WireAlert,
-    backlog::Backlog,
-    chat::Chat,
     delivery::Attempt,
-    relay::{Relay, Relayed},
-    webhook,
+    receiver::{AlertQueueParts, BATCH},
+    route::{Destination, Route},
 };
-use crate::{
-    client::{ClientAuth, ClientError, Connection, is_transient},
-    metrics::Metrics,
-    senders::Senders,
-};
-
-/// Maximum number of alerts per request: large enough to send a storm in a few requests, small enough to retry.
-const BATCH: usize = 256;
-
-/// Attempts for one batch. The Alertmanager may be restarting. A webhook then gets further rounds of attempts.
-const ATTEMPTS: u32 = 5;
-
-/// Timeout for an Alertmanager's response.
-pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Delay before the first retry. It doubles for each further one.
-const BACKOFF_MIN: Duration = Duration::from_millis(250);
-
-/// Longest delay, unless a webhook's `Retry-After` asks for more. Firing alerts are resent every minute anyway.
-const BACKOFF_MAX: Duration = Duration::from_secs(10);
-
-/// Time after which a queue that uses another ruler tries the direct way again.
-const RELAY_TIME: Duration = Duration::from_mins(1);
-
-/// Kind of server at the end of a queue.
-#[derive(Clone, Copy)]
-pub(super) enum Receiver {
-    Alertmanager,
-    /// A webhook that takes Alertmanager's message.
-    Webhook,
-    Chat(Chat),
-}
-
-impl Receiver {
-    pub(super) fn is_webhook(self) -> bool {
-        !matches!(self, Self::Alertmanager)
-    }
-
-    /// Least time from a request, which may have ended in `error`, to the next request. Services ban senders that ignore their limits.
-    fn pause_after(self, error: Option<&ClientError>) -> Duration {
-        let asked = match error {
-            Some(ClientError::Rejected(rejection)) => rejection.retry_after.unwrap_or_default(),
-            _ => Duration::ZERO,
-        };
-        match self {
-            Self::Alertmanager => asked.min(BACKOFF_MAX),
-            Self::Webhook => asked,
-            Self::Chat(chat) => asked.max(chat.interval),
-        }
-    }
-}
-
-#[derive(Clone)]
-pub(super) struct AlertQueueParts {
-    pub(super) auth: ClientAuth,
-    pub(super) url: String,
-    pub(super) receiver: Receiver,
-    pub(super) tenant: TenantId,
-    /// Maximum number of queued alerts.
-    pub(super) capacity: usize,
-    /// Older alerts for an Alertmanager are dropped. A webhook that is down is tried again within this time.
-    pub(super) age_max: Duration,
-    /// Labels of its metrics.
-    pub(super) labels: [(&'static str, String); 1],
-    pub(super) metrics: Metrics,
-    /// Once cancelled, the task exits when the queue is empty.
-    pub(super) drain: CancellationToken,
-    pub(super) relay: Option<Arc<Relay>>,
-}
-
-impl AlertQueueParts {
-    /// The receiver, for the log. The path of a webhook is usually its key.
-    fn name(&self) -> &str {
-        if self.receiver.is_webhook() { "webhook_url" } else { &self.url }
-    }
-
-    /// Identifies the receiver among rulers.
-    pub(super) fn key(&self) -> u64 {
-        xxh3_64(self.url.as_bytes())
-    }
-
-    /// Asks for a probe of the cluster's receivers. Only that decides on health, so a tenant's own receiver cannot.
-    pub(super) fn suspect(&self) {
-        if let Some(relay) = &self.relay {
-            relay.monitor.suspect(Dependency::Receivers);
-        }
-    }
-
-    /// Makes one attempt to post `batch` to the receiver.
-    pub(super) async fn post(&self, connection: &mut Connection, batch: &[Arc<WireAlert>]) -> Result<(), ClientError> {
-        connection.send(|client| self.request(client, batch)).await.map_err(ClientError::without_url)
-    }
-
-    fn request(&self, client: &Client, batch: &[Arc<WireAlert>]) -> RequestBuilder {
-        let Self { url, tenant, receiver, .. } = self;
-        let request = client.post(url).header(ORG_ID, tenant.as_str());
-        match receiver {
-            Receiver::Alertmanager => request.json(batch),
-            Receiver::Webhook => request.json(&webhook::message(tenant, batch)),
-            Receiver::Chat(chat) => chat.message(request, tenant, batch),
-        }
-    }
-}
-
-/// The way to the receiver.
-struct Route {
-    direct: Connection,
-    /// The ruler that relays the alerts, and since when.
-    relayed_by: Option<(Arc<Instance>, Instant)>,
-    failed_relays: usize,
-}
+use crate::{client::ClientError, senders::Senders};
 
 /// Handle of the queue. Dropping it stops the task.
 pub(super) struct AlertQueue {
@@ -143,10 +23,9 @@ pub(super) struct AlertQueue {
 }
 
 struct Shared {
-    parts: AlertQueueParts,
-    queue: Mutex<Backlog>,
+    destination: Destination,
+    queue: Mutex<VecDeque<Arc<WireAlert>>>,
     filled: Notify,
-    last_attempt: Mutex<Option<Attempt>>,
 }
 
 impl AlertQueue {
@@ -160,54 +39,34 @@ impl AlertQueue {
 
     /// A queue that only holds alerts, for [`AlertQueue::take_all`].
     pub(super) fn without_sender(parts: AlertQueueParts) -> Self {
-        let shared =
-            Arc::new(Shared { parts, queue: Mutex::default(), filled: Notify::new(), last_attempt: Mutex::default() });
-        Self { shared, stop: CancellationToken::new() }
+        let shared = Shared { destination: Destination::new(parts), queue: Mutex::default(), filled: Notify::new() };
+        Self { shared: Arc::new(shared), stop: CancellationToken::new() }
     }
 
-    /// The key of its receiver, and the last attempt to post to that.
+    /// See [`Destination::last_attempt`].
     pub(super) fn last_attempt(&self) -> (u64, Option<Attempt>) {
-        let Shared { parts, queue, last_attempt, .. } = &*self.shared;
-        let mut attempt = last_attempt.lock().clone();
-        if parts.receiver.is_webhook() {
-            let queue = queue.lock();
-            attempt = attempt.map(|attempt| attempt.with_backlog(queue.alerts.len(), queue.given_up()));
-        }
-        (parts.key(), attempt)
+        self.shared.destination.last_attempt()
     }
 
     /// Records that the `alerts` cannot be sent yet.
     pub(super) fn record_failure(&self, alerts: &[Arc<WireAlert>], result: &str) {
-        self.shared.record(alerts, Attempt::failed(result));
+        self.shared.destination.record(alerts, Attempt::failed(result));
     }
 
     pub(super) fn take_all(&self) -> Vec<Arc<WireAlert>> {
-        self.shared.change(Backlog::take_all)
+        self.shared.change(std::mem::take).into()
     }
 
-    /// Queues alerts. Drops the oldest if the queue is full, and those that are too old for an Alertmanager.
+    /// Queues alerts. Drops the oldest if the queue is full, and those that are too old.
     pub(super) fn push(&self, alerts: &[Arc<WireAlert>]) {
-        let parts = &self.shared.parts;
-        let excess = self.shared.change(|backlog| {
-            if parts.receiver.is_webhook() {
-                return backlog.add_events(alerts, parts.capacity);
-            }
-            let queue = &mut backlog.alerts;
+        let parts = &self.shared.destination.parts;
+        parts.note_overflow(self.shared.change(|queue| {
             queue.extend(alerts.iter().cloned());
             let outdated = queue.iter().take_while(|alert| alert.created.elapsed() > parts.age_max).count();
             let excess = queue.len().saturating_sub(parts.capacity).max(outdated);
             queue.drain(..excess);
             excess
-        });
-        if excess > 0 {
-            parts.metrics.dropped.get_or_create(&parts.labels).inc_by(excess as u64);
-            tracing::warn!(
-                alertmanager = parts.name(),
-                dropped = excess,
-                "dropped the oldest unsent alerts, because the queue is full or they are too old; check that the \
-                 Alertmanager or webhook accepts alerts"
-            );
-        }
+        }));
         self.shared.filled.notify_one();
     }
 }
@@ -215,7 +74,7 @@ impl AlertQueue {
 impl Drop for AlertQueue {
     fn drop(&mut self) {
         self.stop.cancel();
-        let parts = &self.shared.parts;
+        let parts = &self.shared.destination.parts;
         let left = self.take_all().len();
         parts.metrics.dropped.get_or_create(&parts.labels).inc_by(left as u64);
     }
@@ -223,192 +82,69 @@ impl Drop for AlertQueue {
 
 impl Shared {
     async fn run(&self) {
-        let AlertQueueParts { drain, auth, receiver, .. } = &self.parts;
-        let mut route =
-            Route { direct: Connection::new(auth.clone(), RESPONSE_TIMEOUT), relayed_by: None, failed_relays: 0 };
-        let mut batch_max = BATCH;
+        let AlertQueueParts { drain, receiver, .. } = &self.destination.parts;
+        let mut route = Route::new(&self.destination);
         loop {
-            let batch = self.next_batch(batch_max);
+            let batch: Vec<_> = self.change(|queue| queue.drain(..queue.len().min(BATCH)).collect());
             if batch.is_empty() {
                 let drained = drain.run_until_cancelled(self.filled.notified()).await.is_none();
                 // Alerts queued just before the drain are still sent.
-                if drained && self.queue.lock().alerts.is_empty() {
+                if drained && self.queue.lock().is_empty() {
                     return;
                 }
-                continue;
-            }
-            let count = batch.len();
-            let outcome = match receiver {
-                Receiver::Alertmanager => self.send_to_alertmanager(&mut route, batch).await,
-                Receiver::Webhook | Receiver::Chat(_) => self.send_to_webhook(&mut route, batch).await,
-            };
-            let mut pause = receiver.pause_after(outcome.as_ref().err());
-            batch_max = BATCH;
-            if let Err(error) = &outcome {
-                tracing::warn!(
-                    alertmanager = self.parts.name(), %error, count,
-                    "alerts could not be sent to the Alertmanager or webhook; check its address, credentials and \
-                     certificate"
-                );
-                if receiver.is_webhook() && is_retryable(error) {
-                    if drain.is_cancelled() {
-                        return;
-                    }
-                    pause = pause.max(self.parts.age_max.min(BACKOFF_MAX));
-                    // The webhook may be up, and fail over one alert. That must not hold back the others for ever.
-                    if matches!(error, ClientError::Rejected(it) if it.status == StatusCode::INTERNAL_SERVER_ERROR) {
-                        if count == 1 {
-                            self.change(Backlog::rotate);
-                        }
-                        batch_max = 1;
-                    }
-                }
-            }
-            if !pause.is_zero() {
-                // A shutdown has no time for the pause, and services tolerate a short burst.
-                drain.run_until_cancelled(sleep(pause)).await;
+            } else if let Err(error) = self.deliver(&mut route, batch).await {
+                drain.run_until_cancelled(sleep(receiver.pause_after(Some(&error)))).await;
             }
         }
     }
 
     /// Changes the queue, and its length in the metrics.
-    fn change<T>(&self, change: impl FnOnce(&mut Backlog) -> T) -> T {
-        let mut queue = self.queue.lock();
-        let before = queue.alerts.len() as i64;
+    fn change<T>(&self, change: impl FnOnce(&mut VecDeque<Arc<WireAlert>>) -> T) -> T {
+        let (AlertQueueParts { metrics, labels, .. }, mut queue) = (&self.destination.parts, self.queue.lock());
+        let before = queue.len() as i64;
         let result = change(&mut queue);
-        self.parts.metrics.queued.get_or_create(&self.parts.labels).inc_by(queue.alerts.len() as i64 - before);
+        metrics.queued.get_or_create(labels).inc_by(queue.len() as i64 - before);
         result
     }
 
-    /// Returns the alerts for the next request. Those for a webhook stay in the queue.
-    fn next_batch(&self, batch_max: usize) -> Vec<Arc<WireAlert>> {
-        self.change(|queue| match self.parts.receiver {
-            Receiver::Alertmanager => queue.alerts.drain(..queue.alerts.len().min(batch_max)).collect(),
-            // A chat message counts any number of alerts, and lists those of a rule in order.
-            Receiver::Chat(chat) if batch_max > 1 => {
-                let mut batch = Vec::from_iter(queue.alerts.iter().cloned());
-                chat.remove_surplus(&mut batch);
-                batch
-            }
-            Receiver::Webhook | Receiver::Chat(_) => queue.distinct(batch_max),
-        })
-    }
-
-    async fn send_to_alertmanager(&self, route: &mut Route, mut batch: Vec<Arc<WireAlert>>) -> Result<(), ClientError> {
-        let (AlertQueueParts { metrics, labels, .. }, alerts) = (&self.parts, batch.len() as u64);
+    /// Sends a batch, with retries. Leaves out the alerts that become too old.
+    async fn deliver(&self, route: &mut Route<'_>, mut batch: Vec<Arc<WireAlert>>) -> Result<(), ClientError> {
+        let (AlertQueueParts { metrics, labels, age_max, .. }, alerts) = (&self.destination.parts, batch.len() as u64);
         // The alerts count as sent or dropped even if the task is cancelled.
         let mut sent = DropGuard::new(0, |sent| {
             metrics.sent.get_or_create(labels).inc_by(sent);
             metrics.dropped.get_or_create(labels).inc_by(alerts - sent);
         });
-        self.deliver(route, &mut batch, self.parts.age_max).await?;
-        *sent = batch.len() as u64;
-        Ok(())
-    }
-
-    /// Sends a batch, and removes it from the queue unless a later attempt may succeed.
-    async fn send_to_webhook(&self, route: &mut Route, mut batch: Vec<Arc<WireAlert>>) -> Result<(), ClientError> {
-        let AlertQueueParts { metrics, labels, .. } = &self.parts;
-        let outcome = self.deliver(route, &mut batch, Duration::MAX).await;
-        let Err(error) = &outcome else {
-            self.change(|queue| queue.accept(&batch));
-            metrics.sent.get_or_create(labels).inc_by(batch.len() as u64);
-            return outcome;
-        };
-        if is_retryable(error) {
-            // The sender of a test message waits until no queue has it.
-            batch.retain(|alert| alert.reporter.is_some());
-        }
-        let dropped = self.change(|queue| queue.give_up(&batch));
-        metrics.dropped.get_or_create(labels).inc_by(dropped as u64);
-        outcome
-    }
-
-    /// Sends a batch, with retries. Removes the alerts that become older than `age_max`.
-    async fn deliver(
-        &self,
-        route: &mut Route,
-        batch: &mut Vec<Arc<WireAlert>>,
-        age_max: Duration,
-    ) -> Result<(), ClientError> {
-        let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
-        let mut attempt = 1;
-        route.relayed_by.take_if(|(_, since)| since.elapsed() >= RELAY_TIME);
+        route.begin();
         loop {
-            batch.retain(|alert| alert.created.elapsed() <= age_max);
+            batch.retain(|alert| alert.created.elapsed() <= *age_max);
             if batch.is_empty() {
                 return Ok(());
             }
-            let outcome = self.attempt(route, batch).await;
-            self.record(batch, Attempt::of(&outcome));
-            let Err(error) = outcome else { return Ok(()) };
-            self.parts.metrics.errors.get_or_create(&self.parts.labels).inc();
-            let is_rerouted = error.may_be_local() && self.reroute(route).await;
-            if !(is_retryable(&error) || is_rerouted) || attempt == ATTEMPTS {
-                return Err(error);
-            }
-            sleep(backoff.next_delay().max(self.parts.receiver.pause_after(Some(&error)))).await;
-            attempt += 1;
+            let Err(error) = route.attempt(&batch).await else { break };
+            let Some(delay) = route.retry_after(&error, batch.len()).await else { return Err(error) };
+            sleep(delay).await;
         }
-    }
-
-    fn record(&self, alerts: &[Arc<WireAlert>], attempt: Attempt) {
-        for reporter in alerts.iter().filter_map(|alert| alert.reporter.as_ref()) {
-            reporter.send_modify(|attempts| _ = attempts.insert(self.parts.key(), attempt.clone()));
-        }
-        let is_refusal = attempt.is_refusal;
-        *self.last_attempt.lock() = Some(attempt);
-        if is_refusal {
-            self.parts.suspect();
-        }
-    }
-
-    async fn attempt(&self, route: &mut Route, batch: &[Arc<WireAlert>]) -> Result<(), ClientError> {
-        let Some(((ruler, _), relay)) = route.relayed_by.as_ref().zip(self.parts.relay.as_ref()) else {
-            return self.parts.post(&mut route.direct, batch).await;
-        };
-        let alerts = batch.iter().map(|alert| (Arc::clone(alert), alert.is_resolved)).collect();
-        let request = Relayed { tenant: Some(self.parts.tenant.to_string()), receiver: self.parts.key(), alerts };
-        relay.send(ruler, &request, RESPONSE_TIMEOUT).await
-    }
-
-    /// Alternates between the direct way and other rulers. Returns whether the route has changed.
-    async fn reroute(&self, route: &mut Route) -> bool {
-        if route.relayed_by.take().is_some() {
-            route.failed_relays += 1;
-            return true;
-        }
-        self.parts.suspect();
-        let Some(relay) = &self.parts.relay else { return false };
-        route.relayed_by = relay
-            .find(&self.parts.tenant, self.parts.key(), route.failed_relays)
-            .await
-            .map(|ruler| (ruler, Instant::now()));
-        route.relayed_by.is_some()
-    }
-}
-
-/// Returns true if a retry may succeed. Alertmanager rejects alerts permanently with 400 and fails with 500
-/// (`api/v2/openapi.yaml`). The other statuses come from proxies in front of it.
-fn is_retryable(error: &ClientError) -> bool {
-    match error {
-        ClientError::Rejected(rejection) => is_transient(rejection.status),
-        ClientError::File { .. }
-        | ClientError::Http(_)
-        | ClientError::Timeout(_)
-        | ClientError::Interrupted(_)
-        | ClientError::Unrelayed(_) => true,
+        *sent = batch.len() as u64;
+        Ok(())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use prometheus_client::registry::Registry;
     use skald_model::{Labels, TenantId};
     use skald_rules::Notification;
 
     use super::*;
-    use crate::{metrics::user, mock_server::MockServer};
+    use crate::{
+        client::ClientAuth,
+        metrics::{Metrics, user},
+        mock_server::MockServer,
+        notify::receiver::Receiver,
+    };
 
     #[tokio::test]
     async fn retries_and_drops() {

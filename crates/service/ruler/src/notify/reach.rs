@@ -12,7 +12,7 @@ use super::{
     Notifier, Tenant, WireAlert,
     delivery::Attempt,
     discovery::{Endpoint, service_url},
-    queue::{AlertQueueParts, RESPONSE_TIMEOUT},
+    receiver::{AlertQueueParts, RESPONSE_TIMEOUT},
     relay::{Refusal, Relay, Relayed},
 };
 use crate::client::{ClientAuth, ClientError, Connection, padded};

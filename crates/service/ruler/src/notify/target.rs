@@ -17,7 +17,8 @@ use super::{
     WireAlert,
     delivery::Attempt,
     discovery::{Discovery, Endpoint, service_url},
-    queue::{AlertQueue, AlertQueueParts},
+    queue::AlertQueue,
+    receiver::AlertQueueParts,
 };
 use crate::senders::Senders;
 

@@ -2,7 +2,11 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use axum::{Json, Router, extract::State, http::StatusCode};
+use axum::{
+    Json, Router,
+    extract::{DefaultBodyLimit, State},
+    http::StatusCode,
+};
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use serde_json::Value;
@@ -11,10 +15,15 @@ use skald_limits::{AlertmanagerConfig, Limits, LimitsTable, Secret};
 use skald_model::{Labels, TenantId};
 use skald_rules::Notification;
 
-use super::{Notifier, WireAlert, backlog::Backlog};
+use super::{
+    Notifier, WireAlert,
+    backlog::BYTES_MAX,
+    losses::Losses,
+    tests::{notifier_with, report},
+};
 use crate::{
     metrics::{Metrics, user},
-    mock_server::{closed_port, wait_for},
+    mock_server::{MockServer, closed_port, wait_for},
 };
 
 /// Answers 503 while it is down, and 500 to any message with the alert `Poison`.
@@ -41,7 +50,8 @@ async fn serve(is_down: bool) -> (Arc<Mutex<Webhook>>, AlertmanagerConfig) {
     let webhook = Arc::new(Mutex::new(Webhook { is_down, ..Webhook::default() }));
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let config = at(listener.local_addr().unwrap());
-    tokio::spawn(axum::serve(listener, Router::new().fallback(handler).with_state(webhook.clone())).into_future());
+    let router = Router::new().fallback(handler).layer(DefaultBodyLimit::disable()).with_state(webhook.clone());
+    tokio::spawn(axum::serve(listener, router).into_future());
     (webhook, config)
 }
 
@@ -52,7 +62,7 @@ fn at(address: std::net::SocketAddr) -> AlertmanagerConfig {
 /// Its alerts are soon too old for an Alertmanager.
 fn notifier(config: AlertmanagerConfig) -> (Notifier, TenantId) {
     let limits = LimitsHandle::new(LimitsTable::new(Limits::default()));
-    let notifier = Notifier::new(config, limits, Duration::from_millis(1), Metrics::new(&mut Registry::default()));
+    let notifier = notifier_with(config, limits, Duration::from_millis(1), Metrics::new(&mut Registry::default()));
     (notifier, TenantId::new("t").unwrap())
 }
 
@@ -70,8 +80,8 @@ async fn messages(webhook: &Mutex<Webhook>, count: usize) -> Vec<String> {
 async fn an_alert_that_ends_during_an_outage_arrives_afterwards_once_and_in_order() {
     let (webhook, config) = serve(true).await;
     let (notifier, tenant) = notifier(config);
-    for is_firing in [true, true, false, false] {
-        notifier.send(&tenant, vec![alert("A", is_firing), alert("B", true)]);
+    for (time, is_firing) in (1..).zip([true, true, false, false]) {
+        report(&notifier, &tenant, time, &[alert("A", is_firing), alert("B", true)]);
     }
     wait_for("a second round of attempts", || (webhook.lock().failures > 5).then_some(())).await;
     let delivery = notifier.deliveries(&tenant).remove(0);
@@ -90,12 +100,12 @@ async fn an_alert_that_ends_during_an_outage_arrives_afterwards_once_and_in_orde
 async fn the_backlog_goes_to_a_corrected_address() {
     let ((webhook, config), (_socket, closed)) = (serve(false).await, closed_port());
     let (mut notifier, tenant) = notifier(at(closed));
-    notifier.send(&tenant, vec![alert("A", true)]);
+    report(&notifier, &tenant, 1, &[alert("A", true)]);
     wait_for("an attempt", || notifier.deliveries(&tenant).pop()).await;
     notifier.defaults = config;
     notifier.update_webhooks();
     assert_eq!(messages(&webhook, 1).await, ["A firing"]);
-    notifier.send(&tenant, vec![alert("A", false)]);
+    report(&notifier, &tenant, 2, &[alert("A", false)]);
     assert_eq!(messages(&webhook, 2).await, ["A firing", "A resolved"]);
 }
 
@@ -103,31 +113,58 @@ async fn the_backlog_goes_to_a_corrected_address() {
 async fn an_alert_that_breaks_the_webhook_holds_back_no_other() {
     let (webhook, config) = serve(false).await;
     let (notifier, tenant) = notifier(config);
-    notifier.send(&tenant, vec![alert("Poison", true), alert("A", true)]);
-    assert_eq!(messages(&webhook, 1).await, ["A firing"]);
+    report(&notifier, &tenant, 1, &[alert("Poison", true), alert("Z", true)]);
+    assert_eq!(messages(&webhook, 1).await, ["Z firing"]);
 }
 
-#[test]
-fn a_full_backlog_gives_up_its_oldest_events_and_names_them() {
-    let mut backlog = Backlog::default();
-    let mut add = |name, is_firing| backlog.add_events(&[Arc::new(alert(name, is_firing))], 2);
-    let dropped = [add("A", true), add("A", false), add("A", true), add("B", true), add("C", true)];
-    assert_eq!(dropped, [0, 0, 0, 1, 1]);
+#[tokio::test]
+async fn a_webhook_gets_each_change_once() {
+    let server = MockServer::start(&[404]).await;
+    let config = AlertmanagerConfig { webhook_url: Secret::new(format!("{}/hook", server.url)), ..Default::default() };
+    let (mut notifier, tenant) = notifier(config);
+    notifier.resend = Duration::ZERO;
+    // The first is refused, so its repetition is sent.
+    for (time, is_firing) in (1..).zip([true, true, true, false, false, true]) {
+        let annotations = BTreeMap::from([("line".to_owned(), "<!channel> ```".to_owned())]);
+        report(&notifier, &tenant, time, &[WireAlert { annotations, ..alert("A", is_firing) }]);
+        wait_for("empty queue", || (notifier.metrics.queued.get_or_create(&user(&tenant)).get() == 0).then_some(()))
+            .await;
+    }
+    notifier.shutdown().await;
+    let bodies: Vec<Value> =
+        server.requests().iter().map(|request| serde_json::from_slice(&request.body).unwrap()).collect();
+    let statuses: Vec<_> = bodies.iter().map(|body| body["alerts"][0]["status"].as_str().unwrap()).collect();
+    assert_eq!(statuses, ["firing", "firing", "resolved", "firing"]);
+    assert_eq!(bodies[2]["status"], "resolved");
+    assert_eq!(bodies[0]["commonAnnotations"]["line"], "<!channel> ```");
+    assert_eq!(bodies[0]["text"], "```\nfiring: {alertname=\"A\"}\nline: &lt;!channel&gt; '''\n```");
+}
+
+#[tokio::test]
+async fn a_full_backlog_gives_up_its_oldest_messages_and_names_them() {
+    let (webhook, config) = serve(false).await;
+    let (notifier, tenant) = notifier(config);
+    // The sender runs only when this task waits.
+    for (time, (name, is_firing)) in (1..).zip([("A", true), ("A", false), ("B", true), ("C", true)]) {
+        let generator_url = "x".repeat(if name == "A" { BYTES_MAX / 2 - 2000 } else { 4000 });
+        report(&notifier, &tenant, time, &[WireAlert { generator_url, ..alert(name, is_firing) }]);
+    }
+    report(&notifier, &tenant, 5, &[WireAlert { generator_url: "x".repeat(BYTES_MAX / 2), ..alert("D", true) }]);
+    let backlog = notifier.tenants.lock()[&tenant].backlog.clone();
     assert_eq!(Vec::from_iter(backlog.given_up().into_iter().map(|it| (it.alert, it.messages))), [("A".to_owned(), 2)]);
-    assert_eq!(Vec::from_iter(backlog.alerts.iter().map(|alert| &alert.labels["alertname"])), ["B", "C"]);
+    assert_eq!(notifier.metrics.dropped.get_or_create(&user(&tenant)).get(), 2);
+    assert_eq!(messages(&webhook, 1).await, ["B firing, C firing, D firing"]);
 }
 
 #[test]
 fn a_refused_event_counts_once_and_only_until_a_resend_arrives() {
-    let mut backlog = Backlog::default();
+    let mut losses = Losses::default();
     let batch = [("A", true), ("A", false), ("B", true)].map(|(name, is_firing)| Arc::new(alert(name, is_firing)));
-    let counts = |backlog: &Backlog| Vec::from_iter(backlog.given_up().iter().map(|it| it.messages));
+    let counts = |losses: &Losses| Vec::from_iter(losses.given_up().iter().map(|it| it.messages));
     for _ in 0..3 {
-        backlog.add_events(&batch, 10);
-        assert_eq!(backlog.give_up(&batch), 3);
+        losses.add(&batch);
     }
-    assert_eq!(counts(&backlog), [2, 1]);
-    backlog.add_events(&batch[1..], 10);
-    backlog.accept(&batch[1..]);
-    assert_eq!(counts(&backlog), [1]);
+    assert_eq!(counts(&losses), [2, 1]);
+    losses.remove(&batch[1..]);
+    assert_eq!(counts(&losses), [1]);
 }

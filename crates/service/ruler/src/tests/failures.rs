@@ -138,6 +138,7 @@ async fn a_failing_query_in_a_template_never_changes_labels() {
     let site = Site::new().await;
     let group = r#"
 name: g
+interval: 1s
 rules:
   - {alert: InLabel, expr: 'vector(1)', labels: {a: '{{ query "unavailable" }}'}}
   - {alert: InAnnotation, expr: 'vector(1)', annotations: {a: '{{ query "unavailable" }}'}}
@@ -153,10 +154,10 @@ rules:
 async fn samples_have_the_time_of_their_query() {
     let site = Site::new().await;
     let _ruler =
-        site.ruler_with("{name: g, interval: 1m, query_offset: 10s, rules: [{record: r, expr: 'vector(1)'}]}").await;
+        site.ruler_with("{name: g, interval: 2s, query_offset: 500ms, rules: [{record: r, expr: 'vector(1)'}]}").await;
     let (_, body) = wait_for("samples", || site.world.writes.lock().pop()).await;
     let request: crate::remote::wire::WriteRequest = prost::Message::decode(&body[..]).unwrap();
-    assert_eq!(request.timeseries[0].samples[0].timestamp % 60_000, 50_000);
+    assert_eq!(request.timeseries[0].samples[0].timestamp % 2_000, 1_500);
 }
 
 #[tokio::test]

@@ -94,7 +94,7 @@ impl Running {
         let labels = Labels::from_pairs([("alertname", "A")]);
         let notice = Notification { labels, annotations: BTreeMap::new(), starts_at: 1, ends_at };
         let alert = WireAlert::new(notice, &BTreeMap::new(), String::new());
-        self.ruler.shared.notifier.send(&TenantId::new(tenant).unwrap(), vec![alert]);
+        self.ruler.shared.notifier.send_to_all(&TenantId::new(tenant).unwrap(), alert);
     }
 
     /// Waits for these failures of the receivers and the relay.
@@ -122,9 +122,8 @@ async fn alerts_go_through_the_one_ruler_that_reaches_the_receivers() {
         }
         rulers[0].send(i64::MAX);
         arrived.wait("/hook", 1).await;
-        rulers[0].send(i64::MAX);
         rulers[0].send(2);
-        assert_eq!(arrived.wait("/api/v2/alerts", 3).await[2]["endsAt"], crate::notify::rfc3339(2));
+        assert_eq!(arrived.wait("/api/v2/alerts", 2).await[1]["endsAt"], crate::notify::rfc3339(2));
         rulers[0].until_failing([!are_tenants_own, false]).await;
 
         arrived.is_healed.store(true, Relaxed);
@@ -223,8 +222,8 @@ async fn only_a_user_without_a_selector_sees_how_many_messages_wait() {
     running.send(i64::MAX);
     let webhook = || running.ruler.deliveries().into_iter().find(|(_, it)| it.waiting == 1);
     wait_for("a waiting message", webhook).await;
-    for (selectors, expect) in [("{}", json!(1)), ("{t: '{team=`a`}'}", Value::Null)] {
-        let entry = format!("name: ann, tokens: ['{token}'], tenants: [t], rights: [rules], selectors: {selectors}");
+    for (selectors, expect) in [("", json!(1)), (", selectors: {t: '{team=`a`}'}", Value::Null)] {
+        let entry = format!("name: ann, tokens: ['{token}'], tenants: [t], rights: [rules]{selectors}");
         let users = skald_access::Users::parse(&format!("users: [{{{entry}}}]")).unwrap();
         let request =
             Request::get(RULES).header("x-scope-orgid", "t").extension(users.with_token(&token).unwrap().clone());

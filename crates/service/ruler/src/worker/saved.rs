@@ -52,7 +52,11 @@ pub(super) async fn restore(group: &Group, shared: &Shared) {
             };
             saved.evaluated = saved.evaluated.max(stopped - group.interval_ns);
         }
-        history.merge_saved(&saved.into_state(&group.definition, group.interval_ns), now);
+        let mut state = saved.into_state(&group.definition, group.interval_ns);
+        if known.state.evaluated() > 0 {
+            state.reset_rules_missing_in(&known.state);
+        }
+        history.merge_saved(&state, now);
     }
     history.restored(is_complete, now);
 }

@@ -47,6 +47,7 @@ impl Start {
             store: self.probe_bucket(&monitor, Dependency::BucketReads).await?,
             limits: self.limits.clone(),
             ring: Arc::new(move || gossip.view(RULER_RING, &ring)),
+            ingesters: Arc::new(|| None),
             monitor: monitor.clone(),
             memory: Memory::new(1 << 30),
             clock: environment.clock.clone(),
