@@ -53,6 +53,7 @@ impl RuleResult {
         series: &mut BTreeSet<Labels>,
     ) -> Result<Effect, String> {
         let mut effect = Effect::default();
+        let before = progress.alerts.state();
         match self {
             Self::Rejected(error) | Self::Unavailable(error) => return Err(error),
             Self::Alerts(found) => {
@@ -77,6 +78,7 @@ impl RuleResult {
         // Without a first save, the next ruler could not tell what it has missed.
         effect.changed |= progress.succeeded == 0;
         progress.succeeded = time;
+        progress.log.note_success(time, before, progress.alerts.state());
         Ok(effect)
     }
 }
