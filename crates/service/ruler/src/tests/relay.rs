@@ -222,8 +222,8 @@ async fn only_a_user_without_a_selector_sees_how_many_messages_wait() {
     running.send(i64::MAX);
     let webhook = || running.ruler.deliveries().into_iter().find(|(_, it)| it.waiting == 1);
     wait_for("a waiting message", webhook).await;
-    for (selectors, expect) in [("", json!(1)), (", selectors: {t: '{team=`a`}'}", Value::Null)] {
-        let entry = format!("name: ann, tokens: ['{token}'], tenants: [t], rights: [rules]{selectors}");
+    for (selectors, expect) in [("{}", json!(1)), ("{t: '{team=`a`}'}", Value::Null)] {
+        let entry = format!("name: ann, tokens: ['{token}'], tenants: [t], rights: [rules], selectors: {selectors}");
         let users = skald_access::Users::parse(&format!("users: [{{{entry}}}]")).unwrap();
         let request =
             Request::get(RULES).header("x-scope-orgid", "t").extension(users.with_token(&token).unwrap().clone());
