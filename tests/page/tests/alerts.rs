@@ -128,7 +128,7 @@ pub(crate) async fn edit(browser: &Browser, name: &str) -> Result<()> {
 pub(crate) async fn finish_edit(browser: &Browser) -> Result<()> {
     browser.click("dialog .submit button", "Save").await?;
     browser.shows(".naming", "Saved.").await?;
-    browser.run("document.querySelector('.rule').id = 'old'").await?;
+    browser.run("document.getElementById('rules').appendChild(document.createElement('hr')).id = 'old'").await?;
     browser.press(Key::Escape).await?;
     browser.until("document.querySelector('#old') === null").await.map(drop)
 }

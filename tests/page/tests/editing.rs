@@ -138,9 +138,9 @@ async fn a_colleagues_change_is_never_overwritten() -> Result<()> {
 
     store(&server, of_1_4("more", 5)).await?;
     browser.open(&format!("{}/?view=rules", server.url())).await?;
-    browser.click("[title='Delete more']", "").await?;
     // A hidden list does not update itself.
     browser.run("Object.defineProperty(document, 'hidden', { value: true })").await?;
+    browser.click("[title='Delete more']", "").await?;
     store(&server, of_1_4("more", 6)).await?;
     browser.click("[title='Delete more']", "Really delete?").await?;
     browser.shows(".rule", "Somebody has changed this alert").await?;

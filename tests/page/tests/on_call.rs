@@ -16,10 +16,7 @@ use crate::{
 pub(crate) async fn refresh_until(browser: &Browser, css: &str, text: &str) -> Result<()> {
     let has_text =
         format!("[...document.querySelectorAll({})].some((it) => it.innerText.includes({}))", json!(css), json!(text));
-    browser.until(&format!("{has_text} || !document.dispatchEvent(new Event('visibilitychange'))")).await?;
-    // An update that is still on its way would replace the elements that the test clicks next.
-    browser.open(browser.value("location.href").await?.as_str().context("an address")?).await?;
-    browser.shows(css, text).await
+    browser.until(&format!("{has_text} || !document.dispatchEvent(new Event('visibilitychange'))")).await.map(drop)
 }
 
 async fn with_webhook() -> Result<(Skald, TcpListener)> {
@@ -80,13 +77,16 @@ async fn messages_and_the_list_say_what_the_dialog_said() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_past_failure_stays_in_view_and_a_stale_list_says_so() -> Result<()> {
     let mut server = Skald::start(&[QUICK]).await?;
-    let rule = json!({"alert": "Strict", "expr": "sum(count_over_time({app=`a`} | json [5s])) > 9"});
+    let rule = json!({"alert": "Strict", "expr": "count_over_time({app=`a`} | json [5s]) > 9"});
     store(&server, json!({"name": "Strict", "rules": [rule]})).await?;
-    server.push(&[("app", "a")], &[(0, "no JSON")]).await?;
     let browser = Browser::start(1280, 900).await?;
     browser.open(&format!("{}/?view=rules", server.url())).await?;
+    refresh_until(&browser, "#rules", "1 inactive").await?;
+    browser.click("[title='Delete Strict']", "").await?;
+    server.push(&[("app", "a")], &[(0, "no JSON")]).await?;
     refresh_until(&browser, "#rules", "1 inactive, 1 failed in the last day").await?;
     browser.shows(".rule .problem", "JSONParserErr").await?;
+    browser.shows(":focus", "Really delete?").await?;
     ensure!(browser.value("document.querySelector('[title^=Mute]')").await?.is_null(), "Mute without a webhook");
     server.kill().await?;
     // Only the list's own timer asks.

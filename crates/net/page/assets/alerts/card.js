@@ -19,7 +19,7 @@ const ALERTS_MAX = 50;
 /** Changes of state that are listed for one rule. */
 const CHANGES_MAX = 6;
 
-/** @param {Group} group @param {Rule} rule @param {string} state @param {import('../base/dom.js').Child[]} tools */
+/** @param {Group} group @param {Rule} rule @param {string} state @param {import('../base/dom.js').Child} tools */
 export function card(group, rule, state, tools) {
   const alerts = (rule.alerts ?? []).toSorted((a, b) => Number(b.state === 'firing') - Number(a.state === 'firing'));
   const evaluated = Date.parse(rule.lastEvaluation);
@@ -36,13 +36,11 @@ export function card(group, rule, state, tools) {
   const problems = [failureOf(rule, Boolean(values)), rule.warning && `Warning: ${rule.warning}`];
   return el(
     'article',
-    { class: `rule ${state}${rule.mute ? ' muted' : ''}` },
-    el(
-      'div',
-      { class: 'head' },
-      el('h3', null, el('span', { class: 'state' }, state), ' ', rule.name),
-      el('div', { class: 'manage' }, ...tools),
-    ),
+    {
+      class: `rule ${state}${rule.mute ? ' muted' : ''}`,
+      'data-key': JSON.stringify([group.file, group.name, group.rules.indexOf(rule)]),
+    },
+    el('div', { class: 'head' }, el('h3', null, el('span', { class: 'state' }, state), ' ', rule.name), tools),
     rule.mute && el('p', { class: 'mute' }, `${mutedText(rule.mute)}.`),
     values && el('p', { class: 'sentence' }, `${sentenceOf(values)}:`),
     el('a', { href: pageAddress({ query: linked }) }, el('code', null, query)),

@@ -10,6 +10,7 @@ import { editAlert } from './alert.js';
 import { card } from './card.js';
 import { valuesOf } from './condition.js';
 import { muteButtons } from './mute.js';
+import { patch } from './patch.js';
 import { deliveryProblems, lastDelivery, REFUSALS, receiverProblems, receivers, SEARCHES } from './ruler.js';
 import { deleteAlert, storedAlerts } from './store.js';
 
@@ -37,7 +38,7 @@ export async function rules(root, signal) {
     const content = await list(() => refresh(), signal);
     if (signal.aborted || own !== newest || (isTimer && isInUse())) return;
     stale.hidden = true;
-    keepingFocus(root, () => show(root, title, stale, ...content));
+    patch(root, [title, stale, ...content.filter((it) => it instanceof Node)]);
   };
   /** @param {boolean} [isTimer] */
   const refresh = (isTimer) =>
@@ -63,15 +64,6 @@ export async function rules(root, signal) {
   const timer = setInterval(tick, REFRESH_MS);
   signal.addEventListener('abort', () => clearInterval(timer));
   document.addEventListener('visibilitychange', tick, { signal });
-}
-
-/** Gives the focus to the successor of the element that `redraw` replaces. @param {HTMLElement} root @param {() => void} redraw */
-function keepingFocus(root, redraw) {
-  const focused = root.contains(document.activeElement) ? document.activeElement : null;
-  redraw();
-  const keyOf = (/** @type {Element} */ it) => it.getAttribute('title') ?? it.getAttribute('href') ?? it.textContent;
-  const all = /** @type {NodeListOf<HTMLElement>} */ (root.querySelectorAll('a, button, [tabindex]'));
-  if (focused) [...all].find((it) => keyOf(it) === keyOf(focused))?.focus({ preventScroll: true });
 }
 
 /** @param {() => void} changed @param {AbortSignal} signal @returns {Promise<Child[]>} */
@@ -109,26 +101,28 @@ async function list(changed, signal) {
  * Returns the buttons of a rule: *Mute*, *Edit* if the dialog has saved it, and *Delete*.
  *
  * @param {Group[]} groups @param {boolean} hasWebhook @param {() => void} changed
- * @returns {Promise<(group: Group, rule: Rule) => Child[]>}
+ * @returns {Promise<(group: Group, rule: Rule) => Child>}
  */
 async function tools(groups, hasWebhook, changed) {
-  if (!groups.length || !(await mayChangeRules())) return () => [];
+  if (!groups.length || !(await mayChangeRules())) return () => null;
   // The list is of use without the store.
   const stored = groups.some(({ file }) => file === SEARCHES) ? await storedAlerts().catch(() => []) : [];
   return ({ file, name, rules }, rule) => {
     const target = { namespace: file, group: name, alert: rule.name };
     const muting = rule.state && (hasWebhook || rule.mute) ? muteButtons(target, Boolean(rule.mute), changed) : [];
-    if (file !== SEARCHES || rules.length !== 1) return muting;
-    const group = stored.find((group) => group.name === name);
+    const isOwn = file === SEARCHES && rules.length === 1;
+    const group = isOwn ? stored.find((group) => group.name === name) : undefined;
     const problem = el('span', { class: 'problem', role: 'status' });
     const onclick = () => editAlert(name, rule.mute, changed).catch((error) => show(problem, error.message));
-    return [
+    return el(
+      'div',
+      { class: 'manage', 'data-of': [rule.name, group?.version, rule.mute?.until, hasWebhook] },
       group && group.rules[0]?.expr !== rule.query && el('small', null, 'A change takes effect within a minute.'),
       ...muting,
       group && valuesOf(group) && el('button', { title: `Edit ${name}`, onclick }, 'Edit'),
-      deleter(name, () => deleteAlert(group ?? { name }).then(changed)),
+      isOwn && deleter(name, () => deleteAlert(group ?? { name }).then(changed)),
       problem,
-    ];
+    );
   };
 }
 
