@@ -29,6 +29,7 @@ use crate::{
     notification::{Notification, Notifications, Scope, Timing},
     state::{GroupState, Progress, plausible},
 };
+pub use cursor::CATCH_UP_SPAN_NS;
 use cursor::Cursor;
 use missed::Missed;
 pub use outage::Ingesters;

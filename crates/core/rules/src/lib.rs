@@ -40,7 +40,7 @@ pub use alerting::{AlertingRule, TEMPLATE_ERROR};
 pub use cost::{alert_bytes, evaluation_limits};
 pub use file::{RuleFile, RuleFileError, listing_from_yaml, listing_to_yaml};
 pub use group::{Rule, RuleGroup, RuleKind};
-pub use history::{Actions, Effect, Evaluation, History, Ingesters, Origin, RuleResult};
+pub use history::{Actions, CATCH_UP_SPAN_NS, Effect, Evaluation, History, Ingesters, Origin, RuleResult};
 pub use lines::{ALERT_LINES_MAX, LineQuery, latest_lines, line_queries, log_line};
 pub use log::{Failure, RuleLog, StateChange};
 pub use names::{check_namespace, escape_within};

@@ -171,9 +171,9 @@ impl Manager {
             &shared.results,
         ));
         tracing::info!(group = %key, rules = group.len(), "a rule group is evaluated here");
+        self.shared.running.lock().insert(key.clone(), Arc::clone(&group));
         let stop = CancellationToken::new();
         let task = self.shared.group_tasks.spawn(worker::run(Arc::clone(&group), shared, stop.clone()));
-        self.running.insert(key.clone(), Running { group: Arc::clone(&group), task, _stop: stop.drop_guard() });
-        self.shared.running.lock().insert(key.clone(), group);
+        self.running.insert(key.clone(), Running { group, task, _stop: stop.drop_guard() });
     }
 }

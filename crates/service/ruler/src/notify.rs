@@ -190,7 +190,8 @@ impl Notifier {
         // Two senders would post the same messages.
         state.webhook = None;
         let start = |parts| WebhookSender::start(parts, Arc::clone(&state.backlog), &self.webhook_senders);
-        state.webhook = self.webhook_parts(tenant, config).map(start);
+        // After the senders have stopped, the next ruler may be sending.
+        state.webhook = self.webhook_parts(tenant, config).filter(|parts| !parts.drain.is_cancelled()).map(start);
     }
 
     /// Applies changed settings of webhooks. Otherwise a backlog would be posted to its old address until the next alert.

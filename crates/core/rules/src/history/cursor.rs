@@ -4,7 +4,8 @@ use crate::Schedule;
 
 /// A rule catches up on this many evaluations, or on [`CATCH_UP_SPAN_NS`] if that is more.
 const CATCH_UP_EVALUATIONS: i64 = 60;
-const CATCH_UP_SPAN_NS: i64 = 600 * 1_000_000_000;
+/// Every rule catches up on at least this time.
+pub const CATCH_UP_SPAN_NS: i64 = 600 * 1_000_000_000;
 
 /// Time that a rule may spend on past evaluations. A page about the present waits for them.
 const CATCH_UP_BUDGET_NS: i64 = 30 * 1_000_000_000;

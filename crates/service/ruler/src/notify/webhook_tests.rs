@@ -141,6 +141,15 @@ async fn a_webhook_gets_each_change_once() {
 }
 
 #[tokio::test]
+async fn no_sender_starts_after_the_hand_over() {
+    let (notifier, tenant) = notifier(serve(false).await.1);
+    notifier.stop_webhooks().await;
+    report(&notifier, &tenant, 1, &[alert("A", true)]);
+    let state = &notifier.tenants.lock()[&tenant];
+    assert_eq!((state.webhook.is_some(), state.backlog.count()), (false, 1));
+}
+
+#[tokio::test]
 async fn a_full_backlog_gives_up_its_oldest_messages_and_names_them() {
     let (webhook, config) = serve(false).await;
     let (notifier, tenant) = notifier(config);

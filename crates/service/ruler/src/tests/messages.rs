@@ -40,7 +40,7 @@ impl Alert {
 
     fn check(&self, seed: u64) {
         let (expected, mut next) = (self.expected(), 0);
-        let context = format!("seed {seed}: {:#?} instead of {expected:#?}", self.heard);
+        let context = format!("seed {seed}: {:?} instead of {expected:?}", self.heard);
         for (number, (message, crashes)) in self.heard.iter().enumerate() {
             let at = expected.iter().position(|it| it == message).expect(&context);
             let earlier = self.heard[..number].iter().rfind(|(earlier, _)| earlier == message);
@@ -192,7 +192,7 @@ async fn run(seed: u64) -> usize {
             0 if alerts < ALERTS_MAX => site.save_alert().await,
             1 => site.mocks.lock().is_webhook_down ^= true,
             2..5 if site.rulers[ruler].is_none() => site.start(ruler).await,
-            2 => site.stop(ruler, seed % 3 == 2 && roll(2) == 0).await,
+            2 => site.stop(ruler, seed % 3 > 0 && roll(2) == 0).await,
             _ => site.push_lines(roll(alerts)).await,
         }
     }

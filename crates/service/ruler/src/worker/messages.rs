@@ -19,7 +19,11 @@ pub(super) async fn take_over(group: &Group, shared: &Shared) {
     if !shared.notifier.sends_for(&group.key) {
         let _ = timeout(RELEASE_WAIT, shared.checkpoints.until_released(&group.key)).await;
     }
-    shared.notifier.send_for(&group.key);
+    // With the lock held, other rulers never see a group as released that this one goes on to send for.
+    let running = shared.running.lock();
+    if running.contains_key(&group.key) {
+        shared.notifier.send_for(&group.key);
+    }
 }
 
 /// Sends the due `notifications` to Alertmanager. A webhook gets those that are due for it too.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use skald_rules::{Origin, SavedAlerts};
+use skald_rules::{CATCH_UP_SPAN_NS, Origin, SavedAlerts};
 use skald_runtime::Backoff;
 use tokio::{
     sync::Notify,
@@ -42,8 +42,11 @@ pub(super) async fn restore(group: &Group, shared: &Shared) {
     let now = shared.clock.now_ns();
     let known = shared.checkpoints.table.get(&group.key);
     let oldest = known.deleted.max(began - AGE_MAX_NS - group.interval_ns);
+    // After a crash, the saved alerts may be ahead of the outbox. Only a catch-up finds the messages in between again.
+    let catches_up = shared.notifier.has_webhook(&group.key.tenant) && known.state.evaluated() > now - CATCH_UP_SPAN_NS;
+    let is_known = |time| known.state.covers(time) || catches_up && known.state.evaluated() < time;
     let mut history = group.history.lock();
-    if let Some(mut saved) = saved.filter(|saved| saved.evaluated > oldest && !known.state.covers(saved.evaluated)) {
+    if let Some(mut saved) = saved.filter(|saved| saved.evaluated > oldest && !is_known(saved.evaluated)) {
         if !saved.checkpointed {
             // Its writer saves only changes, and probably went on evaluating until it stopped.
             let stopped = match group.origin {
