@@ -192,7 +192,7 @@ async fn run(seed: u64) -> usize {
             0 if alerts < ALERTS_MAX => site.save_alert().await,
             1 => site.mocks.lock().is_webhook_down ^= true,
             2..5 if site.rulers[ruler].is_none() => site.start(ruler).await,
-            2 => site.stop(ruler, seed % 3 > 0 && roll(2) == 0).await,
+            2 => site.stop(ruler, !seed.is_multiple_of(3) && roll(2) == 0).await,
             _ => site.push_lines(roll(alerts)).await,
         }
     }
