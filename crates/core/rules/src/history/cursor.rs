@@ -4,7 +4,8 @@ use crate::Schedule;
 
 /// A rule catches up on this many evaluations, or on [`CATCH_UP_SPAN_NS`] if that is more.
 const CATCH_UP_EVALUATIONS: i64 = 60;
-const CATCH_UP_SPAN_NS: i64 = 600 * 1_000_000_000;
+/// Every rule catches up on at least this time.
+pub const CATCH_UP_SPAN_NS: i64 = 600 * 1_000_000_000;
 
 /// Time that a rule may spend on past evaluations. A page about the present waits for them.
 const CATCH_UP_BUDGET_NS: i64 = 30 * 1_000_000_000;
@@ -47,8 +48,9 @@ fn oldest(schedule: &Schedule, now: i64) -> i64 {
 }
 
 impl Cursor {
-    /// Returns the time to evaluate, if one is due. `next` is the first time that the rule's history lacks.
-    pub(super) fn begin(&mut self, next: i64, schedule: &Schedule, now: i64) -> Option<i64> {
+    /// Returns the time to evaluate, if one is due. `next` is the first time that the rule's history lacks. The
+    /// catch-up reaches back further by the time for which evaluations have `waited`.
+    pub(super) fn begin(&mut self, next: i64, schedule: &Schedule, waited: i64, now: i64) -> Option<i64> {
         let present = schedule.last_due(now);
         if self.running.is_some() {
             return None;
@@ -61,7 +63,7 @@ impl Cursor {
             Mode::Failing { retry_at } if now < retry_at => return None,
             Mode::Failing { .. } | Mode::Skipping => present,
             _ if self.behind_since.is_some_and(|since| now - since > CATCH_UP_BUDGET_NS) => present,
-            Mode::InOrder | Mode::Recovered => next.max(oldest(schedule, now)),
+            Mode::InOrder | Mode::Recovered => next.max(oldest(schedule, now - waited)),
         };
         let is_probe = matches!(self.mode, Mode::Failing { .. }) && next < present;
         self.running = Some(Attempt { time, is_present: time == present, is_probe });
