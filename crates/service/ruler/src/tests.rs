@@ -4,8 +4,8 @@
 mod costs;
 mod failures;
 mod files;
-mod on_call;
 mod messages;
+mod on_call;
 mod relay;
 mod searches;
 

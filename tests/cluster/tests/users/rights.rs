@@ -155,6 +155,25 @@ async fn mutes_and_versions_stay_within_the_selector_and_are_logged() -> Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_a_user_without_a_selector_sees_how_many_messages_wait() -> Result<()> {
+    // It never answers.
+    let webhook = std::net::TcpListener::bind("127.0.0.1:0")?;
+    let users = vec![user("dev", &["t"], &["rules"], &json!({"t": "{env=\"dev\"}"}))];
+    let skald = Skald::start(users, &[&format!("-ruler.webhook_url=http://{}", webhook.local_addr()?)]).await?;
+    let (admin, dev) = (skald.as_user("admin", "t"), skald.as_user("dev", ""));
+    let group = json!({"name": "g", "interval": "1s", "rules": [{"alert": "A", "expr": "vector(1)"}]}).to_string();
+    ensure!(admin.send(Method::POST, "/loki/api/v1/rules/ns", &[], &group).await?.0 == 202);
+    let delivery = async |caller: &super::Caller| {
+        let listing: Value = serde_json::from_str(&caller.get("/prometheus/api/v1/rules", &[]).await?.1)?;
+        anyhow::Ok(listing["data"]["deliveries"][0].clone())
+    };
+    until("a message waits", async || Ok(delivery(&admin).await?["waiting"] == 1)).await?;
+    let shown = delivery(&dev).await?;
+    ensure!(shown["receiver"] == "webhook" && shown.get("waiting").is_none(), "{shown}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn operators_may_have_a_port_of_their_own() -> Result<()> {
     let skald = Skald::start(Vec::new(), &["-server.admin_listen_port=3101"]).await?;
     let operators = skald.url.replace(":3100", ":3101");

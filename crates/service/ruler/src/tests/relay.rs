@@ -216,26 +216,6 @@ async fn every_ruler_shows_the_last_delivery_and_a_refusal_starts_no_relay() {
 }
 
 #[tokio::test]
-async fn only_a_user_without_a_selector_sees_how_many_messages_wait() {
-    let ((_, url), gossip, token) = (Receivers::start().await, ring(), skald_access::TokenHash::of(b"t"));
-    let running = Running::start(&gossip, "a", receivers(&url, "blocked"), Limits::default()).await;
-    running.send(i64::MAX);
-    let webhook = || running.ruler.deliveries().into_iter().find(|(_, it)| it.waiting == 1);
-    wait_for("a waiting message", webhook).await;
-    for (selectors, expect) in [("{}", json!(1)), ("{t: '{team=`a`}'}", Value::Null)] {
-        let entry = format!("name: ann, tokens: ['{token}'], tenants: [t], rights: [rules], selectors: {selectors}");
-        let users = skald_access::Users::parse(&format!("users: [{{{entry}}}]")).unwrap();
-        let request =
-            Request::get(RULES).header("x-scope-orgid", "t").extension(users.with_token(&token).unwrap().clone());
-        let response = running.ruler.router().oneshot(request.body(Body::empty()).unwrap()).await.unwrap();
-        let body = axum::body::to_bytes(response.into_body(), 1 << 20).await.unwrap();
-        let body: Value = serde_json::from_slice(&body).unwrap();
-        let shown = body["data"]["deliveries"].as_array().unwrap().iter().find(|it| it["receiver"] == "webhook");
-        assert_eq!(shown.unwrap()["waiting"], expect, "{body}");
-    }
-}
-
-#[tokio::test]
 async fn a_test_message_tells_why_it_has_not_arrived() {
     let ((_, url), (_socket, closed)) = (Receivers::start().await, closed_port());
     let dropping = AlertmanagerConfig {
