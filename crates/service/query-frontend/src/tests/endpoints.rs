@@ -30,7 +30,7 @@ async fn a_misread_search_is_warned_of_beside_its_lines_but_not_in_the_header() 
     let world = World::new(Limits::default(), hourly);
     let warning = "`or` was searched as text. Unless you mean that text, write `a OR b`";
     let uri = "/loki/api/v1/query_range?query={app=%22x%22}|search%22a+or+b%22&since=2h";
-    let (_, body) = world.get(uri, &[]).await;
+    let (_, body) = world.whole(uri, &[]).await;
     assert!(body.contains("\"values\":[[\"") && body.contains(warning), "{body}");
     assert_eq!(world.header(uri, &[], skald_http_formats::WARNING).await, (200, String::new()));
 

@@ -168,10 +168,10 @@ async fn a_metric_query_is_exported_as_a_table() {
         let query = "sum%20by%20(path)%20(count_over_time({app=%22x%22}|logfmt|path=%22p0%22[10m]))/3";
         format!("/loki/api/v1/export?query={query}&{more}")
     };
-    // The lines of this path are at `NOW` and 110 minutes before it, among others.
+    // As in `query_range`, the samples lie on multiples of the step.
     let steps = format!("start={}&end={NOW}&step=110m", NOW - 110 * 60 * SECOND);
-    let csv = "\"timestamp\",\"path\",\"value\"\r\n2023-11-14T20:10:00.000000000Z,\"p0\",0.3333333333333333\r\n\
-               2023-11-14T22:00:00.000000000Z,\"p0\",0.3333333333333333\r\n";
+    let csv = "\"timestamp\",\"path\",\"value\"\r\n2023-11-14T19:00:00.000000000Z,\"p0\",0.3333333333333333\r\n\
+               2023-11-14T20:50:00.000000000Z,\"p0\",0.3333333333333333\r\n";
     let as_csv = uri(&format!("{steps}&format=csv"));
     assert_eq!(world.whole(&as_csv, &[]).await, (200, csv.to_owned()));
     assert_eq!(world.header(&as_csv, &[], "content-type").await.1, "text/csv; charset=utf-8");

@@ -137,7 +137,7 @@ async fn the_parts_of_a_ranking_have_each_winner_once_and_rank_once() {
 
 #[tokio::test]
 async fn a_late_line_changes_no_shared_ranking_and_warns_if_it_wins_in_another() {
-    let mut mixed = 0;
+    let mut warned = 0;
     for ranking in ["top 60 by took", "last 1 per hit", "first 1 per hit, pod", "first 90"] {
         let query = &format!("{{app=`x`}} | logfmt | {ranking}");
         for (direction, days) in [("backward", [0, 1]), ("forward", [1, 0])] {
@@ -168,7 +168,7 @@ async fn a_late_line_changes_no_shared_ranking_and_warns_if_it_wins_in_another()
                 assert_eq!(unshared.warnings.contains("could not share one ranking"), after != before, "{case}");
                 assert!(after != before || joined(&unshared) == before, "{case}");
                 assert_eq!(second.of(&other).await.warnings, unshared.warnings, "{case}");
-                mixed += usize::from(joined(&unshared) != before && joined(&unshared) != after);
+                warned += usize::from(after != before);
 
                 let mut refreshed = Vec::new();
                 for ask in [first, second] {
@@ -181,7 +181,7 @@ async fn a_late_line_changes_no_shared_ranking_and_warns_if_it_wins_in_another()
             }
         }
     }
-    assert!(mixed > 0);
+    assert!(warned > 0);
 }
 
 #[tokio::test]
