@@ -95,6 +95,8 @@ impl GcJob {
             }
             // No fence follows, and the newest root needs a predecessor to fall back to.
             roots.expired_generations.pop();
+        } else if scrub::awaits_inputs(context, &roots) {
+            return Ok(0);
         } else if !self.scrub.run(context, &roots).await {
             self.is_postponed = true;
             return Ok(0);

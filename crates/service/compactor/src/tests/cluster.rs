@@ -44,6 +44,8 @@ pub(super) struct Cluster {
     pub(super) ring: RingConfig,
     /// Reading of the compactors' monotonic clocks.
     pub(super) seconds: Arc<AtomicU64>,
+    /// Time after `NOW_MS` at which the wall clocks of new compactors stand.
+    pub(super) later_ms: u64,
     pub(super) limits: Arc<Mutex<Limits>>,
     /// The `retention_period` in the overrides of the tenant `t`.
     pub(super) own_period: Arc<Mutex<Option<Period>>>,
@@ -82,6 +84,7 @@ impl Cluster {
             rings: watch::Sender::new(Arc::new(rings)),
             ring: RingConfig::default(),
             seconds: Arc::default(),
+            later_ms: 0,
             limits: Arc::default(),
             own_period: Arc::default(),
             filter_only: Arc::default(),
@@ -136,7 +139,7 @@ impl Cluster {
             },
             instance_id: id.into(),
             store: self.store.clone(),
-            wall_clock: Clock::fixed(NOW_MS as i64 * 1_000_000),
+            wall_clock: Clock::fixed((NOW_MS + self.later_ms) as i64 * 1_000_000),
             clock: MonotonicClock::new(move || Duration::from_secs(seconds.load(Ordering::Relaxed))),
             ids: Arc::new(move || u128::from(next_id.fetch_add(1, Ordering::Relaxed))),
             rings: self.rings.subscribe(),

@@ -3,7 +3,7 @@
 use skald_blob::BlobStore;
 use skald_catalog::{GRACE, LossState, matches_checksums};
 
-use super::site::{HARMS, Site};
+use super::site::{HARMS, Harm, Site};
 
 #[tokio::test]
 async fn inputs_stay_until_their_damaged_output_is_healed() {
@@ -26,6 +26,38 @@ async fn inputs_stay_until_their_damaged_output_is_healed() {
             assert_eq!(site.states().await, [LossState::Healed], "{harm:?} {has_collected_before}");
             assert_eq!(site.rows().await, site.written);
             assert_eq!(site.keys("log/").await, [""; 0]);
+        }
+    }
+}
+
+/// After a long power cut, the compactor may start before the ingester that puts the input back.
+#[tokio::test]
+async fn inputs_stay_for_the_grace_period_after_the_loss_of_their_output_is_found() {
+    for harm in HARMS {
+        for is_put_back in [true, false] {
+            let mut site = Site::new();
+            site.write([1]).await;
+            site.write([2]).await;
+            site.round().await;
+            let inputs = site.keys("log/").await;
+            let intact = site.store.get(&inputs[1]).await.unwrap();
+            site.harm(&inputs[1], Harm::Delete).await;
+            site.harm(&site.cluster.objects().await.pop_first().unwrap(), harm).await;
+            site.pass(GRACE * 5);
+            site.round().await.run_now().await.unwrap();
+            site.settle().await;
+            assert_eq!(site.states().await, [LossState::Open], "{harm:?}");
+            assert!(site.keys("log/").await.contains(&inputs[0]), "{harm:?}");
+            if is_put_back {
+                site.store.put(&inputs[1], intact).await.unwrap();
+                site.round().await;
+                assert_eq!(site.states().await, [LossState::Healed], "{harm:?}");
+                assert_eq!(site.rows().await, site.written);
+            } else {
+                site.cluster.later_ms = GRACE.as_millis() as u64 * 2;
+            }
+            site.settle().await;
+            assert!(!site.keys("log/").await.contains(&inputs[0]), "{harm:?} {is_put_back}");
         }
     }
 }

@@ -7,6 +7,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use futures::{StreamExt, stream};
 use skald_blob::BlobError;
 use skald_catalog::{LossRecord, LossState, LossSubject, matches_checksums};
+use skald_model::Timestamp;
 use skald_segment::SectionEntry;
 
 use super::roots::Roots;
@@ -80,6 +81,20 @@ impl Scrub {
         self.read.insert(object);
         is_intact
     }
+}
+
+/// Whether an object that is about to lose its inputs may still be rebuilt from them.
+///
+/// A store may forget an object together with an input, which its ingester puts back. The object's age leaves no time for
+/// that after a long outage, so the grace period begins anew when the loss is found. Healing tries again within the
+/// interval of collections.
+pub(super) fn awaits_inputs(context: &Context, roots: &Roots) -> bool {
+    let now = Timestamp(context.wall_clock.now_ns());
+    let wait = context.config.grace.saturating_add(context.config.gc_interval);
+    // A record from a clock that was far ahead must not stop collections.
+    let recent = now.earlier_by(wait)..now.later_by(wait);
+    let objects = roots.losing_their_inputs();
+    objects.keys().filter_map(|object| open_loss(context, object)).any(|loss| recent.contains(&loss.found_at))
 }
 
 /// The record of `object`, if healing has already tried its inputs.
