@@ -221,7 +221,7 @@ impl ProcessHealth {
         } else if standing.has_worse_peer && standing.better_peer_since.is_none() {
             Health::Well
         } else if work == Work::Rules && standing.has_peer {
-            // Groups would visit the ruler that notices a common outage last, and each move repeats messages to webhooks.
+            // Groups would visit the ruler that notices a common outage last, and a move may repeat messages to webhooks.
             Health::Unknown
         } else {
             Health::Sick

@@ -12,7 +12,7 @@ use crate::{
     field_names,
     label_names::{is_reserved, sanitize, stem},
     nameable::{label_for, nameable},
-    stage::fields::ALL_VALUES,
+    stage::arrays::ALL_VALUES,
     syntax::{
         ast::{Extraction, LogExpr, NameOrMatcher, Stage},
         pattern, quote,

@@ -7,7 +7,7 @@
 pub mod arrays;
 pub mod decolorize;
 mod drop_keep;
-pub(crate) mod fields;
+mod fields;
 mod json;
 mod json_expressions;
 mod json_text;

@@ -20,7 +20,7 @@
 //! 3. `crates/core/health/src/check.rs`: `record()` decides when a dependency fails, and when it has recovered.
 //! 4. `crates/core/health/src/process.rs`: `compare()` looks for a peer that is better off. `ready()` and `health()`
 //!    give the result.
-//! 5. `crates/service/ruler/src/notify/queue.rs`: `reroute()` sends alerts through another ruler.
+//! 5. `crates/service/ruler/src/notify/route.rs`: `reroute()` sends alerts through another ruler.
 
 mod bucket;
 mod clocks;

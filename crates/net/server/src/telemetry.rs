@@ -5,14 +5,10 @@
 
 pub mod logging;
 mod metrics;
-mod process;
 pub(crate) mod request_id;
 
 pub use self::metrics::{
     Expiring, ExpiringFamily, METRICS_CONTENT_TYPE, MetricRegistry, Metrics, Scrape, SubjectLabels, Subjects,
     duration_histogram,
 };
-pub(crate) use self::{
-    metrics::{RequestLabels, RouteLabels},
-    process::open_files_max,
-};
+pub(crate) use self::metrics::{RequestLabels, RouteLabels, open_files_max};

@@ -10,11 +10,13 @@ use rapidhash::v3::rapidhash_v3;
 
 pub use self::spread::{Spread, too_many_combinations};
 use super::{
-    fields::ALL_VALUES,
     json_text::{Scanner, unescape},
     path::{self, Step},
 };
 use crate::syntax::ast::{Extraction, LabelFormatSource, LogExpr, Stage};
+
+/// The suffix of an argument of `fields` whose label gets all values of its field.
+pub(crate) const ALL_VALUES: &str = "[*]";
 
 impl Stage {
     /// Returns whether the stage is `json` or `fields` with an argument that has `[*]`.

@@ -3,15 +3,16 @@
 use rapidhash::v3::rapidhash_v3;
 use skald_go_compat::text;
 
-use super::{Needed, RowContext, arrays, line_fields};
+use super::{
+    Needed, RowContext,
+    arrays::{self, ALL_VALUES},
+    line_fields,
+};
 use crate::{
     field_names, label_names,
     row::{NameId, Names, Nesting},
     syntax::ast::Extraction,
 };
-
-/// The suffix of an argument whose label gets all values of its field, as an [array](arrays).
-pub(crate) const ALL_VALUES: &str = "[*]";
 
 /// The stage without arguments, which takes all fields of the line.
 #[derive(Clone, Debug)]

@@ -5,6 +5,7 @@
 //! `prometheus-client` appends `_total` to counters.
 
 mod expiring;
+mod process;
 mod scrape;
 mod tenant_series;
 
@@ -18,6 +19,7 @@ use prometheus_client::{
 };
 
 pub use expiring::{Expiring, ExpiringFamily, SubjectLabels, Subjects};
+pub(crate) use process::open_files_max;
 use scrape::FnCollector;
 pub use scrape::Scrape;
 use tenant_series::TenantSeries;
@@ -114,7 +116,7 @@ impl Default for Metrics {
         let build_info: Family<[(&str, &str); 1], Gauge> =
             registry.metric("loki_build_info", "Always 1; the label says what runs");
         build_info.get_or_create(&[("version", env!("CARGO_PKG_VERSION"))]).set(1);
-        registry.on_scrape(super::process::collect);
+        registry.on_scrape(process::collect);
         Self { registry: Arc::new(Mutex::new(registry)), included: Arc::default(), own, tenant_series: None }
     }
 }

@@ -7,7 +7,6 @@ use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
 use skald_model::Labels;
 
-use super::mute::Mute;
 use crate::{
     cli::{RulesListArgs, RulesNameArgs},
     palette::Palette,
@@ -156,8 +155,21 @@ fn alert_row(session: &Session, record: &Record<'_, Alert>) -> Vec<table::Cell> 
     ]
 }
 
+#[derive(Debug, Deserialize, Serialize)]
+pub(super) struct Mute {
+    by: Option<String>,
+    until: String,
+}
+
+impl Mute {
+    pub(super) fn describe(&self, zone: &TimeZone) -> String {
+        let by = self.by.as_ref().map(|user| format!(" by {user}")).unwrap_or_default();
+        format!("muted{by} until {}", in_zone(&self.until, zone))
+    }
+}
+
 /// Writes a time of the API in `zone`.
-pub(super) fn in_zone(time: &str, zone: &TimeZone) -> String {
+fn in_zone(time: &str, zone: &TimeZone) -> String {
     let nanos = time.parse::<jiff::Timestamp>().ok().and_then(|time| i64::try_from(time.as_nanosecond()).ok());
     nanos.map_or_else(|| time.to_owned(), |nanos| rfc3339_millis(nanos, zone))
 }

@@ -1,25 +1,11 @@
 //! `rules mute` and `rules unmute`.
 
 use anyhow::{Context, bail, ensure};
-use jiff::tz::TimeZone;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::json;
 
-use super::list::{groups_with, in_zone};
+use super::list::{Mute, groups_with};
 use crate::{cli::RulesNameArgs, params::path_segment, session::Session};
-
-#[derive(Debug, Deserialize, Serialize)]
-pub(super) struct Mute {
-    by: Option<String>,
-    until: String,
-}
-
-impl Mute {
-    pub(super) fn describe(&self, zone: &TimeZone) -> String {
-        let by = self.by.as_ref().map(|user| format!(" by {user}")).unwrap_or_default();
-        format!("muted{by} until {}", in_zone(&self.until, zone))
-    }
-}
 
 #[derive(Deserialize)]
 struct Response {

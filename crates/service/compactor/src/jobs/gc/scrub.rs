@@ -83,7 +83,7 @@ impl Scrub {
     }
 }
 
-/// Whether an object that is about to lose its inputs may still be rebuilt from them.
+/// Returns whether an object that is about to lose its inputs may still be rebuilt from them.
 ///
 /// A store may forget an object together with an input, which its ingester puts back. The object's age leaves no time for
 /// that after a long outage, so the grace period begins anew when the loss is found. Healing tries again within the

@@ -4,7 +4,7 @@ use std::{fmt, fs};
 
 use prometheus_client::metrics::counter::ConstCounter;
 
-use super::Scrape;
+use super::scrape::Scrape;
 
 /// The kernel's unit of CPU time on all supported platforms.
 const TICKS_PER_SECOND: f64 = 100.0;
