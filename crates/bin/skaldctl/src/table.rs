@@ -17,14 +17,15 @@ pub(crate) enum Align {
 /// Text and style of a cell.
 pub(crate) type Cell = (String, Style);
 
-/// Renders rows under headings, with two spaces between columns and no padding after the last.
+/// Renders rows under headings, each on one line, with two spaces between columns and no padding after the last.
 pub(crate) fn render(headings: &[(&str, Align)], rows: &[Vec<Cell>], heading: Style) -> String {
     let heading_row = headings.iter().map(|(head, _)| ((*head).to_owned(), heading)).collect();
-    let all: Vec<&Vec<Cell>> = std::iter::once(&heading_row).chain(rows).collect();
+    let flattened = |row: &Vec<Cell>| Vec::from_iter(row.iter().map(|(text, style)| (one_line(text), *style)));
+    let all: Vec<Vec<Cell>> = std::iter::once(heading_row).chain(rows.iter().map(flattened)).collect();
     let width_of = |column: usize| all.iter().map(|row| row[column].0.width()).max().unwrap_or(0);
     let widths: Vec<usize> = (0..headings.len()).map(width_of).collect();
     let mut out = String::new();
-    for row in all {
+    for row in &all {
         for (column, (text, style)) in row.iter().enumerate() {
             let pad = " ".repeat(widths[column] - text.width());
             let last = column + 1 == headings.len();
@@ -39,6 +40,11 @@ pub(crate) fn render(headings: &[(&str, Align)], rows: &[Vec<Cell>], heading: St
         out.push('\n');
     }
     out
+}
+
+/// Joins the lines of `text` with spaces. The errors of queries have several.
+fn one_line(text: &str) -> String {
+    Vec::from_iter(text.split(['\r', '\n']).filter(|line| !line.is_empty())).join(" ")
 }
 
 /// Formats a count with its noun, like `1 line` or `2 entries`.
@@ -78,6 +84,17 @@ mod tests {
         let text = render(&headings, &rows, Style::new());
         assert_eq!(text, "NAME         ROWS  NOTE\ningester-0      7  \nü결제       12345  x\n");
         assert_eq!(render(&headings, &[], Style::new()), "NAME  ROWS  NOTE\n");
+    }
+
+    #[test]
+    fn no_line_break_leaves_its_row() {
+        let headings = [("ERROR", Align::Left), ("NOTE", Align::Left)];
+        for end in ["\n", "\r\n", "\r", "\n\n"] {
+            for text in [format!("a  b{end}c"), format!("{end}a  b{end}c{end}")] {
+                let rows = [vec![(text, Style::new()); 2]];
+                assert_eq!(render(&headings, &rows, Style::new()), "ERROR   NOTE\na  b c  a  b c\n", "{rows:?}");
+            }
+        }
     }
 
     #[test]
