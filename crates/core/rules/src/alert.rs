@@ -187,6 +187,11 @@ impl AlertSet {
 }
 
 impl Alert {
+    /// Returns true if the evaluation at `time`, which must have had a result, or a later one has found the alert.
+    pub(crate) fn was_found_from(&self, time: i64) -> bool {
+        self.missing_since.is_none_or(|missing| missing > time)
+    }
+
     fn continued_from(&self, older: &Self) -> Option<Self> {
         let began_unseen = self.absent_at? < older.active_at && older.active_at < self.active_at;
         (began_unseen && older.state != AlertState::Resolved).then(|| Self {

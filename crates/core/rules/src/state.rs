@@ -7,6 +7,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{AlertSet, Rule, RuleGroup, RuleLog, cost, history::Outage};
 
@@ -60,6 +61,12 @@ pub struct Progress {
     pub(crate) began: i64,
     /// The last evaluation time of an earlier history, which was found only after this one began.
     pub(crate) preceded: i64,
+    /// The hash of the query and annotations that had the last result, or 0 if they are unknown.
+    #[serde(default)]
+    pub(crate) source: u64,
+    /// The first evaluation time at which they had a result.
+    #[serde(default)]
+    pub(crate) source_since: i64,
     /// The alerts after the last evaluation.
     pub alerts: Arc<AlertSet>,
     /// The last changes of state, and the last failure.
@@ -174,7 +181,39 @@ impl RuleState {
     }
 }
 
+/// Hashes the parts of `rule` that read streams and that an edit can change without ending its alerts.
+fn source_of(rule: &Rule) -> u64 {
+    let annotations = rule.annotations.iter().flat_map(|(name, text)| [name, text]);
+    let texts = std::iter::once(&rule.expr).chain(annotations);
+    xxh3_64(&Vec::from_iter(texts.flat_map(|text| text.bytes().chain([0xff]))))
+}
+
 impl Progress {
+    /// Notes that `rule` has had a result at `time`.
+    pub(crate) fn note_result(&mut self, rule: &Rule, time: i64) {
+        self.succeeded = time;
+        let source = source_of(rule);
+        if source != self.source {
+            (self.source, self.source_since) = (source, time);
+        }
+    }
+
+    /// Returns only what `rule` itself has found. Before an edit, it may have read streams that its readers must not see.
+    #[must_use]
+    pub fn found_by(&self, rule: &Rule) -> Self {
+        let mut own = self.clone();
+        if self.source != source_of(rule) {
+            (own.succeeded, own.source_since) = (0, i64::MAX);
+        }
+        let since = own.source_since;
+        let alerts = self.alerts.iter().filter(|alert| own.succeeded > 0 && alert.was_found_from(since));
+        own.alerts = Arc::new(AlertSet::from(Vec::from_iter(alerts.cloned())));
+        // The end of an earlier query's alerts would show that it had any.
+        let changes = self.log.changes.iter().skip_while(|change| change.time < since || change.state.is_none());
+        own.log.changes = changes.copied().collect();
+        own
+    }
+
     /// Keeps the newer of the two, and fills in what only the older one saw.
     fn merge(&mut self, other: &Self, now: i64) {
         let mut older = other.clone();

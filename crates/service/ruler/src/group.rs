@@ -109,12 +109,14 @@ impl Group {
         }
     }
 
-    /// The status for the API. It includes the evaluations of earlier rulers.
-    pub(crate) fn status(&self) -> GroupStatus {
+    /// The status for the API. It includes the evaluations of earlier rulers. If the reader `is_bounded` by a
+    /// selector, it lacks what a rule found before its last edit.
+    pub(crate) fn status(&self, is_bounded: bool) -> GroupStatus {
         let mut status = self.status.lock().clone();
         let history = self.history.lock();
         for (index, rule) in status.rules.iter_mut().enumerate() {
-            let progress = history.progress(index);
+            let own = is_bounded.then(|| history.progress(index).found_by(&self.definition.rules[index]));
+            let progress = own.as_ref().unwrap_or(history.progress(index));
             rule.alerts = Arc::clone(&progress.alerts);
             rule.log.clone_from(&progress.log);
             if rule.health == Health::Unknown && progress.succeeded > 0 && progress.succeeded == progress.evaluated {

@@ -77,7 +77,7 @@ impl RuleResult {
         }
         // Without a first save, the next ruler could not tell what it has missed.
         effect.changed |= progress.succeeded == 0;
-        progress.succeeded = time;
+        progress.note_result(rule, time);
         progress.log.note_success(time, before, progress.alerts.state());
         Ok(effect)
     }

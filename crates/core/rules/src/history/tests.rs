@@ -298,3 +298,29 @@ fn a_ruler_that_outlives_all_ingesters_waits_too() {
     assert_eq!(back.recorded.last(), Some(&50));
     assert_eq!(back.until(150, |_, _| found(1)).recorded, Vec::from_iter((0..=150).step_by(10)));
 }
+
+#[test]
+fn an_edited_rule_has_found_nothing_of_its_earlier_version() {
+    // The numbers of active alerts and of state changes, and whether there is a failure.
+    let own = |driver: &Driver| {
+        let own = driver.history.progress(0).found_by(&driver.history.group.rules[0]);
+        (own.alerts.active().count(), own.log.changes.len(), own.log.failure.is_some())
+    };
+    let before = Driver::restored(RULE, 0, &GroupState::default()).until(40, |_, _| found(2));
+    let before = before.until(50, |_, _| RuleResult::Rejected("hidden".to_owned()));
+    assert_eq!(own(&before), (2, 2, true));
+    assert_eq!(own(&Driver::restored(RULE, 60, &before.state())), (2, 2, true));
+    let annotated = Driver::restored("{alert: A, expr: 'vector(1)', annotations: {a: b}}", 60, &before.state());
+    assert_eq!(own(&annotated).0, 0);
+    for (keep, count) in ["0s", "20s", "1h"].into_iter().flat_map(|keep| [(keep, 0), (keep, 1)]) {
+        let edited = format!("{{alert: A, expr: 'vector(2)', keep_firing_for: {keep}}}");
+        let driver = Driver::restored(&edited, 60, &before.state());
+        assert_eq!(own(&driver), (0, 0, false));
+        let mut driver = driver.until(60, |_, _| RuleResult::Rejected("own".to_owned()));
+        assert_eq!((own(&driver), driver.alerts().as_str()), ((0, 0, true), "Firing 0"));
+        for end in [70, 80, 120] {
+            driver = driver.until(end, |_, _| found(count));
+            assert_eq!(own(&driver), (count, 0, true), "{keep} {count} {end}");
+        }
+    }
+}

@@ -3,9 +3,12 @@
 
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
-use axum::{Json, extract::State};
+use axum::{
+    Json,
+    extract::{Query, State},
+};
 use futures::future::join_all;
-use serde::de::DeserializeOwned;
+use serde::{Deserialize, de::DeserializeOwned};
 use skald_access::Bound;
 use skald_model::TenantId;
 use skald_ring::Instance;
@@ -33,15 +36,26 @@ pub(super) const DELIVERIES_PATH: &str = "/ruler/deliveries";
 /// Longest wait for the rule store, if the tenant's groups are known without it.
 const STORE_WAIT: Duration = Duration::from_secs(2);
 
-/// Lists the groups that this ruler evaluates.
-pub(super) async fn own_groups(State(shared): State<Arc<Shared>>, Tenant(tenant): Tenant) -> Json<Vec<GroupForm>> {
-    Json(own(&shared, &tenant))
+#[derive(Deserialize)]
+pub(super) struct Params {
+    /// True if the listing is for a user with a selector.
+    #[serde(default)]
+    bounded: bool,
 }
 
-fn own(shared: &Shared, tenant: &TenantId) -> Vec<GroupForm> {
+/// Lists the groups that this ruler evaluates.
+pub(super) async fn own_groups(
+    State(shared): State<Arc<Shared>>,
+    Tenant(tenant): Tenant,
+    Query(params): Query<Params>,
+) -> Json<Vec<GroupForm>> {
+    Json(own(&shared, &tenant, params.bounded))
+}
+
+fn own(shared: &Shared, tenant: &TenantId, is_bounded: bool) -> Vec<GroupForm> {
     let running = shared.running.lock();
     let groups = running.values().filter(|group| group.key.tenant == *tenant);
-    groups.map(|group| form(shared, &group.key, &group.definition, &group.status())).collect()
+    groups.map(|group| form(shared, &group.key, &group.definition, &group.status(is_bounded))).collect()
 }
 
 /// Describes a group with the mutes that this ruler knows. Only those of the group's own ruler have an effect.
@@ -63,10 +77,11 @@ pub(super) async fn all_groups(
     tenant: &TenantId,
     bound: &Bound,
 ) -> Result<Vec<GroupForm>, RuleStoreError> {
-    let requests = others(shared).into_iter().map(|ruler| fetch_groups(shared, tenant, ruler));
+    let is_bounded = !bound.is_open();
+    let requests = others(shared).into_iter().map(|ruler| fetch_groups(shared, tenant, ruler, is_bounded));
     let (loaded, responses) = tokio::join!(definitions(shared, tenant), join_all(requests));
     let mut latest: BTreeMap<(String, String), GroupForm> = BTreeMap::new();
-    for group in responses.into_iter().flatten().chain(own(shared, tenant)) {
+    for group in responses.into_iter().flatten().chain(own(shared, tenant, is_bounded)) {
         let key = (group.file.clone(), group.name.clone());
         // During a handover two rulers have the group. The later evaluation wins.
         if latest.get(&key).is_none_or(|other| other.last_evaluation <= group.last_evaluation) {
@@ -97,8 +112,9 @@ pub(super) async fn definitions(shared: &Shared, tenant: &TenantId) -> Result<Ru
 }
 
 /// Fetches the groups of another ruler. Returns none if the request fails.
-async fn fetch_groups(shared: &Shared, tenant: &TenantId, ruler: Arc<Instance>) -> Vec<GroupForm> {
-    fetch(shared, tenant, Arc::clone(&ruler), PATH).await.unwrap_or_else(|error| {
+async fn fetch_groups(shared: &Shared, tenant: &TenantId, ruler: Arc<Instance>, is_bounded: bool) -> Vec<GroupForm> {
+    let path = format!("{PATH}{}", if is_bounded { "?bounded=true" } else { "" });
+    fetch(shared, tenant, Arc::clone(&ruler), &path).await.unwrap_or_else(|error| {
         tracing::warn!(
             ruler = ruler.id,
             error = error_chain(&error),
