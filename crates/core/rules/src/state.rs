@@ -85,6 +85,12 @@ impl GroupState {
         Self { rules: group.rules.iter().map(|rule| RuleState::new(group, rule)).collect(), ..Self::default() }
     }
 
+    /// A state without rules that has what `states` know of outages. A new group has seen none itself.
+    pub fn outages_of<'s>(states: impl Iterator<Item = &'s Self>, now: i64) -> Self {
+        let outage = states.fold(Outage::default(), |outage, state| outage.merged(state.outage, now));
+        Self { outage, ..Self::default() }
+    }
+
     /// The last evaluation time of any rule.
     pub fn evaluated(&self) -> i64 {
         self.rules.iter().map(|rule| rule.progress.evaluated).max().unwrap_or(0)

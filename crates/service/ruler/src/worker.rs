@@ -40,6 +40,10 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>, stop: Cancellati
             group.history.lock().merge_saved(&known, now);
             merged = known;
         }
+        if !has_run && merged.evaluated() == 0 {
+            let outages = shared.checkpoints.table.outages();
+            group.history.lock().merge_saved(&outages, now);
+        }
         group.history.lock().set_ingesters((shared.ingesters)());
         let actions = group.history.lock().poll(now);
         if actions.restore {

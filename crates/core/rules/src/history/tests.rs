@@ -324,3 +324,18 @@ fn an_edited_rule_has_found_nothing_of_its_earlier_version() {
         }
     }
 }
+
+#[test]
+fn a_new_group_waits_for_the_outage_that_others_have_seen() {
+    // All stops at second 50, and the ingesters start at 150. (start of the new group, its first evaluation)
+    for (added, first) in [(150, 150), (151, 160), (245, 250)] {
+        let stopped = Driver::firing(RULE).state();
+        let other = Driver { ingesters: Some((150, 150)), ..Driver::restored(RULE, 150, &stopped) };
+        let states = [other.until(added - 1, |_, _| found(1)).state(), GroupState::default()];
+        let outages = GroupState::outages_of(states.iter(), START + added * S);
+        let new = Driver { ingesters: Some((150, 150)), ..Driver::restored(RULE, added, &outages) };
+        let new = new.until(249, |_, _| found(1));
+        assert!(new.recorded.is_empty() && new.sent.is_empty(), "{added}");
+        assert_eq!(new.until(250, |_, _| found(0)).recorded, Vec::from_iter((first..=250).step_by(10)), "{added}");
+    }
+}

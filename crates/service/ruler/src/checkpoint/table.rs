@@ -64,6 +64,12 @@ impl Table {
         entries.clone()
     }
 
+    /// See [`GroupState::outages_of`].
+    pub(crate) fn outages(&self) -> GroupState {
+        let now = self.clock.now_ns();
+        GroupState::outages_of(self.entries.lock().values().map(|entry| &*entry.state), now)
+    }
+
     /// Merges in a checkpoint.
     pub(super) fn merge(&self, entries: Entries) {
         for (key, entry) in entries {
