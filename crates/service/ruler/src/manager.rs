@@ -27,6 +27,8 @@ const IDLE_RING_PERIOD: Duration = Duration::from_secs(1);
 pub(crate) struct Manager {
     shared: Arc<Shared>,
     running: BTreeMap<GroupKey, Running>,
+    /// The removed groups whose messages this ruler sends, each with the guard of the task that takes them over.
+    removed: BTreeMap<GroupKey, DropGuard>,
     /// True once the groups of a successful load have been started. Any further group is new.
     has_loaded: bool,
 }
@@ -40,7 +42,7 @@ struct Running {
 
 impl Manager {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
-        Self { shared, running: BTreeMap::new(), has_loaded: false }
+        Self { shared, running: BTreeMap::new(), removed: BTreeMap::new(), has_loaded: false }
     }
 
     /// Runs until the future is dropped, which stops all groups.
@@ -86,16 +88,34 @@ impl Manager {
             self.shared.metrics.tenants.touch(key.tenant.as_str());
             self.ensure_running(key, definition, &view);
         }
+        self.send_for_removed(&rules, &view);
         self.shared.notifier.close_idle();
         self.shared.notifier.update_webhooks();
-        // The messages of a deleted group are still sent.
-        let has_messages = |key: &_| self.shared.checkpoints.table.get(key).outbox.waiting().next().is_some();
-        self.shared
-            .notifier
-            .retain_groups(|key| self.running.contains_key(key) || self.owns(key, &view) && has_messages(key));
+        self.shared.notifier.retain_groups(|key| self.running.contains_key(key) || self.removed.contains_key(key));
         self.shared.remote.close_idle();
         *self.shared.in_effect.lock() = rules;
         self.has_loaded = reloaded.time > 0;
+    }
+
+    /// Sends the waiting messages of the groups that are not in `rules`, whichever ruler has queued them.
+    fn send_for_removed(&mut self, rules: &RuleSet, view: &RingView) {
+        let mut waiting = self.shared.checkpoints.table.entries();
+        waiting.retain(|key, entry| {
+            !rules.contains_key(key) && entry.outbox.waiting().next().is_some() && self.owns(key, view)
+        });
+        self.removed.retain(|key, _| waiting.contains_key(key));
+        for key in waiting.into_keys() {
+            // The receivers of an idle tenant are closed.
+            self.shared.metrics.tenants.touch(key.tenant.as_str());
+            if self.removed.contains_key(&key) {
+                continue;
+            }
+            let (shared, stop) = (Arc::clone(&self.shared), CancellationToken::new());
+            self.removed.insert(key.clone(), stop.clone().drop_guard());
+            self.shared.group_tasks.spawn(async move {
+                stop.run_until_cancelled(worker::take_over_removed(&key, &shared)).await;
+            });
+        }
     }
 
     fn owns(&self, key: &GroupKey, view: &RingView) -> bool {

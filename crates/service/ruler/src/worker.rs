@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{evaluate::Evaluated, group::Group, shared::Shared};
 use batch::Batch;
+pub(crate) use messages::take_over_removed;
 
 /// All groups poll at multiples of this time, so that idle ones wake the process together.
 const SHARED_POLL_NS: i64 = 1_000_000_000;

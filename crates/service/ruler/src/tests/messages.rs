@@ -217,3 +217,30 @@ async fn a_webhook_hears_what_the_lines_call_for() {
     let heard: usize = futures::future::join_all((0..SEEDS).map(run)).await.into_iter().sum();
     assert!(heard > 30, "{heard} messages prove too little");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_messages_of_a_deleted_group_arrive() {
+    // The ruler that goes on after the first has stopped, if it stops.
+    for next in [None, Some(0), Some(1)] {
+        let mut site = Site::new().await;
+        site.mocks.lock().is_webhook_down = true;
+        site.start(0).await;
+        site.save_alert().await;
+        let ruler = &site.rulers[0].as_ref().unwrap().ruler;
+        let entry = || ruler.shared.checkpoints.table.get(&key_of(0));
+        wait_for("evaluation", || (entry().state.evaluated() > 0).then_some(())).await;
+        site.push_lines(0).await;
+        site.push_lines(0).await;
+        wait_for("waiting messages", || (entry().outbox.waiting().count() == 2).then_some(())).await;
+        assert_eq!(call(ruler, Method::DELETE, "/loki/api/v1/rules/n/g0", "").await.0, 202);
+        wait_for("end of the group", || ruler.shared.running.lock().is_empty().then_some(())).await;
+        if let Some(next) = next {
+            site.stop(0, false).await;
+            site.start(next).await;
+        }
+        site.mocks.lock().is_webhook_down = false;
+        wait_for("messages", || site.mocks.lock().alerts[0].is_complete().then_some(())).await;
+        site.stop(next.unwrap_or(0), false).await;
+        site.mocks.lock().alerts[0].check(0);
+    }
+}

@@ -8,6 +8,7 @@ use tokio::time::timeout;
 use crate::{
     group::Group,
     notify::{RESPONSE_TIMEOUT, WireAlert},
+    rules::GroupKey,
     shared::Shared,
 };
 
@@ -24,6 +25,12 @@ pub(super) async fn take_over(group: &Group, shared: &Shared) {
     if running.contains_key(&group.key) {
         shared.notifier.send_for(&group.key);
     }
+}
+
+/// Like [`take_over`], for a removed group whose messages still wait.
+pub(crate) async fn take_over_removed(key: &GroupKey, shared: &Shared) {
+    let _ = timeout(RELEASE_WAIT, shared.checkpoints.until_released(key)).await;
+    shared.notifier.send_for(key);
 }
 
 /// Sends the due `notifications` to Alertmanager. A webhook gets those that are due for it too.
