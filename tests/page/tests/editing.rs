@@ -171,16 +171,18 @@ async fn a_corrected_name_leaves_one_alert_and_one_saved_search() -> Result<()> 
 #[tokio::test(flavor = "multi_thread")]
 async fn unreadable_lines_change_no_value_and_no_count_loses_them() -> Result<()> {
     let server = Skald::start(&[]).await?;
-    let bad = ["n/a", "NaN", "-nan"].map(|text| format!(r#"{{"n":"{text}","d":"{text}"}}"#));
-    let lines = [r#"{"n":900,"d":"900s"}"#, r#"{"n":100,"d":"100s"}"#, "no JSON", &bad[0], &bad[1], &bad[2]];
+    let bad = ["n/a", "NaN", "-nan", "-inf", "+Infinity"].map(|text| format!(r#"{{"n":"{text}","d":"{text}"}}"#));
+    let lines =
+        [r#"{"n":900,"d":"900s"}"#, r#"{"n":100,"d":"100s"}"#, "no JSON", &bad[0], &bad[1], &bad[2], &bad[3], &bad[4]];
     server.push(&[("app", "a")], &lines.map(|line| (1000, line))).await?;
     let mut ranges =
-        vec![("count_over_time(", "| json | n!=`x`".to_owned(), 6), ("count_over_time(", String::new(), 6)];
+        vec![("count_over_time(", "| json | n!=`x`".to_owned(), 8), ("count_over_time(", String::new(), 8)];
     ranges.push(("count_over_time(", "| json | __error__!=``".to_owned(), 1));
     for (call, value) in
         [("max_over_time(", 900), ("sum_over_time(", 1000), ("avg_over_time(", 500), ("quantile_over_time(0.5, ", 500)]
     {
-        let unwraps = ["n", "duration(d)", "n | __error__=``", "n | app=`a`"];
+        let unwraps =
+            ["n", "duration(d)", "n | __error__=``", "n | app=`a`", r#"n | __error__="" | n!~"(?i)[+-]?nan""#];
         ranges.extend(unwraps.map(|unwrap| (call, format!("| json | unwrap {unwrap}"), value)));
     }
     let mut cases = Vec::new();

@@ -6,15 +6,18 @@ import { pipelinesIn } from './shape.js';
 /** A count keeps such lines. Without them, an alert on too few lines could fire. */
 const COUNT_ALL = '| drop __error__, __error_details__';
 
-/** `NaN` is read without an error, and would make a sum or a mean `NaN`. @param {string} label */
-const onlyNumbers = (label) => `| __error__="" | ${label}!~"(?i)[+-]?nan"`;
+/** These values are read without an error, and one of them would decide a sum or a mean. */
+const NOT_FINITE = '(nan|inf|infinity)';
+
+/** @param {string} label @param {string} [skipped] */
+const onlyNumbers = (label, skipped = NOT_FINITE) => `| __error__="" | ${label}!~"(?i)[+-]?${skipped}"`;
 
 /** @param {string} text */
 const wordsOf = (text) => tokens(text).map((token) => token.text);
 
 /**
- * Returns the pipelines of `query` that can fail, each with the `stages` that prevent it. They lie between `start` and
- * `end`, which are equal if the stages are missing.
+ * Returns the pipelines of `query` that can fail, each with the `stages` that prevent it. They belong between `start` and
+ * `end`, which are equal if the stages are missing. A saved alert may have stages there that skip only `NaN`.
  *
  * @param {string} query
  */
@@ -30,16 +33,18 @@ function fallible(query) {
     const unwrap = pipeline.findIndex(({ text }, at) => text === 'unwrap' && words[at - 1] === '|');
     const isConverted = words[unwrap + 2] === '(';
     const stages = unwrap < 0 ? COUNT_ALL : isConverted ? '| __error__=""' : onlyNumbers(words[unwrap + 1]);
-    const own = wordsOf(stages);
-    const length = String(words.slice(-own.length)) === String(own) ? own.length : 0;
-    return [{ stages, start: pipeline[pipeline.length - 1 - length].end, end: pipeline[pipeline.length - 1].end }];
+    const known = unwrap < 0 || isConverted ? [stages] : [stages, onlyNumbers(words[unwrap + 1], 'nan')];
+    const found = known.find((text) => String(words.slice(-wordsOf(text).length)) === String(wordsOf(text)));
+    const start = pipeline[pipeline.length - 1 - (found ? wordsOf(found).length : 0)].end;
+    return [{ stages, isPresent: found === stages, start, end: pipeline[pipeline.length - 1].end }];
   });
 }
 
 /** Makes a metric query leave out the values that `unwrap` cannot read, and count all other lines. @param {string} query */
 export function tolerant(query) {
   return fallible(query).reduceRight(
-    (text, { stages, start, end }) => (start < end ? text : `${text.slice(0, end)} ${stages}${text.slice(end)}`),
+    (text, { stages, isPresent, start, end }) =>
+      isPresent ? text : `${text.slice(0, start)} ${stages}${text.slice(end)}`,
     query,
   );
 }
