@@ -37,7 +37,7 @@ pub struct StateChange {
 pub struct Failure {
     /// The evaluation time.
     pub time: i64,
-    /// The start of the error.
+    /// The start of the error, without the labels or values that it quotes.
     pub error: String,
 }
 
@@ -56,6 +56,8 @@ impl RuleLog {
     }
 
     pub(crate) fn note_failure(&mut self, time: i64, error: &str) {
+        // Errors quote series in braces and values in double quotes. Delete requests do not reach this copy.
+        let error = error.split_once(['{', '"']).map_or(error, |(kind, _)| kind.trim_end_matches([' ', ':', '\'']));
         self.failure = Some(Failure { time, error: error[..error.floor_char_boundary(ERROR_BYTES_MAX)].to_owned() });
     }
 
@@ -119,6 +121,15 @@ mod tests {
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(skald_effort::cases(256)))]
+
+        #[test]
+        fn a_failure_keeps_no_value_of_a_line(value in ".*") {
+            let series = skald_model::Labels::from_pairs([("mail", format!("ann@example.org{value}"))]);
+            let error = skald_logql::QueryError::Pipeline { kind: "JSONParserErr".to_owned(), series };
+            let mut log = RuleLog::default();
+            log.note_failure(1, &error.to_string());
+            prop_assert_eq!(log.failure.unwrap().error, "pipeline error: 'JSONParserErr' for series");
+        }
 
         #[test]
         fn merged_copies_have_the_last_changes(states in prop::collection::vec(0..3_usize, 2..40), cut: usize) {
