@@ -41,6 +41,9 @@ pub(crate) struct Mute {
     pub(crate) by: Option<String>,
     /// In nanoseconds since the epoch.
     pub(crate) until: i64,
+    /// The time at which it was set. A renewal keeps it.
+    #[serde(default)]
+    since: i64,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -82,6 +85,11 @@ impl Mutes {
         self.get(group, alert, now).is_some()
     }
 
+    /// Returns true if the rule is muted at `now`, and already was at the evaluation `time`.
+    pub(crate) fn is_muted_since(&self, group: &GroupKey, alert: &str, time: i64, now: i64) -> bool {
+        self.get(group, alert, now).is_some_and(|mute| mute.since <= time)
+    }
+
     /// Mutes the rule `alert` for `duration` from now, in place of any earlier mute.
     pub(crate) async fn set(
         &self,
@@ -90,15 +98,17 @@ impl Mutes {
         by: Option<String>,
         duration: Duration,
     ) -> Result<Mute, MuteError> {
+        let now = self.clock.now_ns();
         let mute = Mute {
             tenant: group.tenant.to_string(),
             namespace: group.namespace.clone(),
             group: group.group.clone(),
             alert: alert.to_owned(),
             by,
-            until: self.clock.now_ns().saturating_add(Period(duration).as_nanos()),
+            until: now.saturating_add(Period(duration).as_nanos()),
+            since: self.get(group, alert, now).map_or(now, |renewed| renewed.since.min(now)),
         };
-        let body = serde_json::to_vec(&mute).expect("only strings and a number");
+        let body = serde_json::to_vec(&mute).expect("only strings and numbers");
         if body.len() > MUTE_BYTES_MAX {
             return Err(MuteError::TooLarge);
         }
@@ -212,7 +222,7 @@ mod tests {
 
     use super::*;
 
-    const SAMPLE: &str = r#"{"tenant":"t","namespace":"n","group":"g","alert":"A","by":"ann","until":7}"#;
+    const SAMPLE: &str = r#"{"tenant":"t","namespace":"n","group":"g","alert":"A","by":"ann","until":7,"since":1}"#;
 
     fn group(tenant: &str) -> GroupKey {
         GroupKey { tenant: TenantId::new(tenant).unwrap(), namespace: "n".into(), group: "g".into() }
@@ -246,6 +256,20 @@ mod tests {
         assert!(matches!(set("t", "more").await, Err(MuteError::TooMany)));
         assert!(set("t", "0").await.is_ok() && set("u", "more").await.is_ok());
         assert!(matches!(set("u", &"a".repeat(MUTE_BYTES_MAX)).await, Err(MuteError::TooLarge)));
+    }
+
+    #[tokio::test]
+    async fn a_mute_covers_no_earlier_evaluation() {
+        let store = Arc::new(MemoryStore::new());
+        // The second ruler renews the mute.
+        for now in [5, 8] {
+            let mutes = Mutes::new(store.clone(), Clock::fixed(now));
+            mutes.refresh().await;
+            mutes.set(&group("t"), "A", None, Duration::from_nanos(10)).await.unwrap();
+            for time in 0..=9 {
+                assert_eq!(mutes.is_muted_since(&group("t"), "A", time, 9), time >= 5, "{time} at {now}");
+            }
+        }
     }
 
     /// Two rulers mute and unmute in turns, each with a stale view.

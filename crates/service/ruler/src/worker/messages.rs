@@ -84,7 +84,9 @@ fn report(group: &Group, shared: &Shared, notifications: Vec<(usize, Notificatio
     shared.notifier.change_outbox(&group.key, |outbox, now| {
         for (rule, notification) in notifications {
             let time = group.history.lock().progress(rule).succeeded;
-            let is_muted = shared.mutes.is_muted(&group.key, &group.definition.rules[rule].alert, now);
+            // A catch-up may find an incident from before the mute.
+            let since = if is_change { time } else { i64::MAX };
+            let is_muted = shared.mutes.is_muted_since(&group.key, &group.definition.rules[rule].alert, since, now);
             let report = Report { notification, time, is_change, is_muted };
             shared.notifier.add_report(&group.key, outbox, report, now, |it| wire_alert(group, shared, rule, it));
         }
