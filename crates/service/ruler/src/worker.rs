@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{evaluate::Evaluated, group::Group, shared::Shared};
 use batch::Batch;
+pub(crate) use messages::take_over_removed;
 
 /// All groups poll at multiples of this time, so that idle ones wake the process together.
 const SHARED_POLL_NS: i64 = 1_000_000_000;
@@ -39,6 +40,10 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>, stop: Cancellati
         if !Arc::ptr_eq(&known, &merged) {
             group.history.lock().merge_saved(&known, now);
             merged = known;
+        }
+        if !has_run && merged.evaluated() == 0 {
+            let outages = shared.checkpoints.table.outages();
+            group.history.lock().merge_saved(&outages, now);
         }
         group.history.lock().set_ingesters((shared.ingesters)());
         let actions = group.history.lock().poll(now);

@@ -8,6 +8,7 @@ use tokio::time::timeout;
 use crate::{
     group::Group,
     notify::{RESPONSE_TIMEOUT, WireAlert},
+    rules::GroupKey,
     shared::Shared,
 };
 
@@ -24,6 +25,12 @@ pub(super) async fn take_over(group: &Group, shared: &Shared) {
     if running.contains_key(&group.key) {
         shared.notifier.send_for(&group.key);
     }
+}
+
+/// Like [`take_over`], for a removed group whose messages still wait.
+pub(crate) async fn take_over_removed(key: &GroupKey, shared: &Shared) {
+    let _ = timeout(RELEASE_WAIT, shared.checkpoints.until_released(key)).await;
+    shared.notifier.send_for(key);
 }
 
 /// Sends the due `notifications` to Alertmanager. A webhook gets those that are due for it too.
@@ -77,7 +84,9 @@ fn report(group: &Group, shared: &Shared, notifications: Vec<(usize, Notificatio
     shared.notifier.change_outbox(&group.key, |outbox, now| {
         for (rule, notification) in notifications {
             let time = group.history.lock().progress(rule).succeeded;
-            let is_muted = shared.mutes.is_muted(&group.key, &group.definition.rules[rule].alert, now);
+            // A catch-up may find an incident from before the mute.
+            let since = if is_change { time } else { i64::MAX };
+            let is_muted = shared.mutes.is_muted_since(&group.key, &group.definition.rules[rule].alert, since, now);
             let report = Report { notification, time, is_change, is_muted };
             shared.notifier.add_report(&group.key, outbox, report, now, |it| wire_alert(group, shared, rule, it));
         }
