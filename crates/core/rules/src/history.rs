@@ -13,7 +13,6 @@
 
 mod cursor;
 mod missed;
-mod outage;
 mod result;
 #[cfg(test)]
 mod simulation;
@@ -27,14 +26,11 @@ use skald_model::Labels;
 use crate::{
     Alert, AlertState, RuleGroup, RuleKind, Schedule,
     notification::{Notification, Notifications, Scope, Timing},
-    state::{GroupState, Progress, plausible},
+    state::{GroupState, Ingesters, Progress, WAIT_MAX_NS, plausible},
 };
 pub use cursor::CATCH_UP_SPAN_NS;
 use cursor::Cursor;
 use missed::Missed;
-pub use outage::Ingesters;
-pub(crate) use outage::Outage;
-use outage::WAIT_MAX_NS;
 pub use result::{Effect, RuleResult};
 
 /// Longest time between two polls. A much longer one shows that the process was paused.

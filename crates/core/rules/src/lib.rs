@@ -40,7 +40,7 @@ pub use alerting::{AlertingRule, TEMPLATE_ERROR};
 pub use cost::{alert_bytes, evaluation_limits};
 pub use file::{RuleFile, RuleFileError, listing_from_yaml, listing_to_yaml};
 pub use group::{Rule, RuleGroup, RuleKind};
-pub use history::{Actions, CATCH_UP_SPAN_NS, Effect, Evaluation, History, Ingesters, Origin, RuleResult};
+pub use history::{Actions, CATCH_UP_SPAN_NS, Effect, Evaluation, History, Origin, RuleResult};
 pub use lines::{ALERT_LINES_MAX, LineQuery, latest_lines, line_queries, log_line};
 pub use log::{Failure, RuleLog, StateChange};
 pub use names::{check_namespace, escape_within};
@@ -51,7 +51,7 @@ pub use saved_alerts::SavedAlerts;
 pub use schedule::Schedule;
 pub use select::RuleSelector;
 pub use skald_template::{AlertTemplate, Environment, LineResults, LogLine, Missing, QueryResults, Sample};
-pub use state::{GroupState, Progress, RuleState, plausible};
+pub use state::{GroupState, Ingesters, Progress, RuleState, plausible};
 pub use validate::GROUP_BYTES_MAX;
 
 /// Maximum number of queries that the templates of one rule may run in one evaluation, in a ruler or in a unit test.

@@ -1,6 +1,8 @@
 //! The state of a group that rulers save and exchange. Any two copies can be merged, and the newer evaluation of each
 //! rule wins, so a copy that arrives late does no harm. `docs/format/rules.md` specifies the fields.
 
+mod outage;
+
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
@@ -9,7 +11,9 @@ use std::{
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::{AlertSet, Rule, RuleGroup, RuleLog, cost, history::Outage};
+use crate::{AlertSet, Rule, RuleGroup, RuleLog, cost};
+pub use outage::Ingesters;
+pub(crate) use outage::{Outage, WAIT_MAX_NS};
 
 /// A time that lies further in the future comes from a wrong clock. Waiting for it would stop all evaluations.
 const CLOCK_SKEW_MAX_NS: i64 = 60 * 1_000_000_000;

@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::plausible;
+use super::plausible;
 
 /// Longest wait. It is the longest pause between the retries of common agents.
-pub(super) const WAIT_MAX_NS: i64 = 300 * 1_000_000_000;
+pub(crate) const WAIT_MAX_NS: i64 = 300 * 1_000_000_000;
 
 /// The ingesters that run now. Times are in nanoseconds since the epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,12 +24,12 @@ pub(crate) struct Outage {
     /// The last time at which an ingester is known to have run.
     ingesters_seen: i64,
     /// The end of the wait.
-    pub(super) resume_at: i64,
+    pub(crate) resume_at: i64,
 }
 
 impl Outage {
     /// Notes the running `ingesters`. `evaluated` stands in for the last sight of any, which a backup lacks.
-    pub(super) fn observe(&mut self, ingesters: Ingesters, evaluated: i64, now: i64) {
+    pub(crate) fn observe(&mut self, ingesters: Ingesters, evaluated: i64, now: i64) {
         let Ingesters { since, seen, are_ready } = ingesters;
         *self = self.merged(Self::default(), now);
         if plausible(since, now) != since {
