@@ -24,6 +24,7 @@ mod returning;
 mod rows;
 mod rules;
 mod searching;
+mod start;
 mod tables;
 mod times;
 mod trouble;

@@ -2,7 +2,7 @@
 
 import { ask } from '../api/api.js';
 import { pageAddress } from '../base/address.js';
-import { el, show } from '../base/dom.js';
+import { el, redraw, show } from '../base/dom.js';
 import { count } from '../base/numbers.js';
 import { writeTime } from '../time/time.js';
 import { deliveryProblems, failure, LINK, mutedText, receiverProblems, receivers } from './ruler.js';
@@ -11,9 +11,8 @@ const MINUTE_MS = 60e3;
 const LISTED_MAX = 5;
 const RULES = 'view=rules';
 
-/** Returns the lists, whose content follows. @param {AbortSignal} signal */
-export function alertsOverview(signal) {
-  const root = el('div', { id: 'firing' });
+/** Returns the lists, whose content follows. @param {AbortSignal} signal @param {HTMLElement} root earlier lists to update */
+export function alertsOverview(signal, root = el('div', { id: 'firing' })) {
   const fill = async () => {
     /** @type {import('./ruler.js').Listing} */
     const { groups, deliveries = [] } = (await ask('prometheus/api/v1/rules', {}, signal)).data;
@@ -27,7 +26,7 @@ export function alertsOverview(signal) {
     const firing = alerts.filter(({ state }) => state === 'firing');
     firing.sort((a, b) => Number(!b.mute) - Number(!a.mute) || Date.parse(b.activeAt) - Date.parse(a.activeAt));
     const items = firing.slice(0, LISTED_MAX).map(item);
-    show(
+    redraw(
       root,
       ...list('Problems with alerting', problems, problems.length),
       ...list('Firing alerts', items, firing.length),

@@ -251,13 +251,34 @@ export async function countLines(query, span, signal, by = '', most = 1, ranking
 
 /**
  * Counts lines by a stream label in up to `most` bars of whole minutes, so that the index answers all but the outer ones.
+ * Its minutes include their end, so lines on the ends of `span` take a second count to add up to those of a search.
  *
  * @param {string} query @param {string} by @param {Span} span @param {number} most @param {AbortSignal} signal
  */
 export async function countIndexedTrends(query, by, span, most, signal) {
-  const grid = emptyBars(span, Math.min(most, (span.to - span.from) / INDEXED_MS), '');
-  await countInto(grid, { query, by, keyOf: (labels) => labels[by] }, span, signal);
-  return grid.bars;
+  const countWith = async (/** @type {string} */ offset) => {
+    const grid = emptyBars(span, Math.min(most, (span.to - span.from) / INDEXED_MS), offset);
+    await countInto(grid, { query, by, keyOf: (labels) => labels[by] }, span, signal);
+    return grid.bars;
+  };
+  const [bars, differs] = await Promise.all([countWith(''), hasLinesOnEnds(query, span, signal)]);
+  return differs && totalOf(bars) <= RECOUNTED_MAX ? countWith(AS_SEARCH) : bars;
+}
+
+/**
+ * Returns whether a line is stamped exactly on an end of `span`. Only then does a window of LogQL have other lines than a
+ * search.
+ *
+ * @param {string} query @param {Span} span @param {AbortSignal} signal
+ */
+export async function hasLinesOnEnds(query, { from, to }, signal) {
+  const hasLine = (/** @type {number} */ ms) =>
+    ask('loki/api/v1/query_range', { query, start: nanos(ms), end: `${ms}000001`, limit: 1 }, signal).then(
+      ({ data }) => data.result.length > 0,
+      // The tenant's limits may refuse to read lines whose count is in the index.
+      () => false,
+    );
+  return (await Promise.all([from, to].map(hasLine))).includes(true);
 }
 
 /** Returns whether a count has failed because it has more values than a query may have series. @param {unknown} error */

@@ -68,6 +68,23 @@ export function show(parent, ...children) {
   parent.replaceChildren(...shown(children));
 }
 
+/** Like `show`, but the focus stays on the control with the same title or text. @param {Element} parent @param {...Child} children */
+export function redraw(parent, ...children) {
+  const nameOf = (/** @type {Element} */ control) => control.getAttribute('title') ?? control.textContent;
+  const focused = parent.contains(document.activeElement) && document.activeElement;
+  show(parent, ...children);
+  if (!focused) return;
+  const controls = [.../** @type {NodeListOf<HTMLElement>} */ (parent.querySelectorAll('a, button'))];
+  const same = controls.find((it) => it === focused) ?? controls.find((it) => nameOf(it) === nameOf(focused));
+  same?.focus({ preventScroll: true });
+}
+
+/** Waits until the tab is visible. */
+export async function visible() {
+  while (document.hidden)
+    await new Promise((done) => document.addEventListener('visibilitychange', done, { once: true }));
+}
+
 /**
  * Returns the element with this id.
  *

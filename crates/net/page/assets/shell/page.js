@@ -6,7 +6,6 @@
 import { ApiError } from '../api/api.js';
 import { idOf } from '../api/lines.js';
 import { check, sent } from '../api/query.js';
-import { measure } from '../api/series.js';
 import { announce, el, show } from '../base/dom.js';
 import { findsLines, groupedBy, needsWholeRange } from '../base/logql.js';
 import { count } from '../base/numbers.js';
@@ -270,7 +269,8 @@ export class Page {
     if (!text) {
       // The times are fixed, or the search would find other lines than were counted a moment earlier.
       const wider = state.to.startsWith('now') ? { from: state.from, to: state.to } : null;
-      const open = (/** @type {Partial<State>} */ change) => this.go({ ...change, ...fixed(span) }, { wider });
+      /** @type {import('../views/start.js').Actions['open']} */
+      const open = (change, counted) => this.go({ ...change, ...fixed(counted) }, { wider });
       return start(
         parts.start,
         span,
@@ -318,15 +318,15 @@ export class Page {
   /** @param {string} text @param {AbortSignal} signal */
   async calculate(text, signal) {
     const { span, state } = this;
+    const [{ measure }, { Metric }] = await Promise.all([import('../api/series.js'), import('../charts/metric.js')]);
     const begun = performance.now();
     const { result, measured, took, explanation } = await measure(text, span, signal);
-    const { Metric } = await import('../charts/metric.js');
     signal.throwIfAborted();
-    this.metric ??= new Metric(
-      parts.metric,
-      (view) => this.remember({ view }),
-      (part) => this.narrow(part),
-    );
+    this.metric ??= new Metric(parts.metric, measured, {
+      changed: (view) => this.remember({ view }),
+      narrow: (part) => this.narrow(part),
+      run: (query) => this.go({ query }),
+    });
     this.explanation = explanation;
     reveal('metric');
     const view = state.view === 'bars' || state.view === 'table' ? state.view : 'lines';

@@ -3,7 +3,7 @@
 
 import { ask, within } from '../api/api.js';
 import { pageAddress } from '../base/address.js';
-import { el, show, table } from '../base/dom.js';
+import { el, redraw, show, table } from '../base/dom.js';
 import { parts, quote } from '../base/logql.js';
 import { bytes, count, several } from '../base/numbers.js';
 import { reveal } from '../frame/frame.js';
@@ -42,10 +42,9 @@ export function refusalNotes(reasons) {
 /**
  * Returns the start page's list of the largest refusals, whose content follows.
  *
- * @param {import('../time/time.js').Span} span @param {AbortSignal} signal
+ * @param {import('../time/time.js').Span} span @param {AbortSignal} signal @param {HTMLElement} root an earlier list to update
  */
-export function refusalsOverview(span, signal) {
-  const root = el('div', { id: 'refused' });
+export function refusalsOverview(span, signal, root = el('div', { id: 'refused' })) {
   const fill = async () => {
     /** @type {Report} */
     const { reasons, expired } = (await ask('loki/api/v1/refusals', { limit: 1, ...within(span) }, signal)).data;
@@ -53,7 +52,8 @@ export function refusalsOverview(span, signal) {
     const notes = totals
       .slice(0, LISTED_MAX)
       .map((total) => el('p', null, el('b', { class: 'problem' }, title(total, '')), `. ${total.message}`));
-    if (notes.length) show(root, el('h2', null, 'Missing lines'), ...notes, el('p', null, refusalsLink()));
+    if (notes.length) redraw(root, el('h2', null, 'Missing lines'), ...notes, el('p', null, refusalsLink()));
+    else show(root);
   };
   fill().catch((error) => !signal.aborted && show(root, el('p', { class: 'problem' }, `Refusals: ${error.message}`)));
   return root;

@@ -1,19 +1,16 @@
-// The start page: what is wrong now, and the services and labels that have lines, largest first.
-// On an empty server it offers the example and
-// commands that push a first line, and refreshes as soon as one arrives.
+// The start page: what is wrong now, and the labels that have lines. It follows the present.
+// On an empty server it offers the example and commands that push a first line, and refreshes as soon as one arrives.
 
 import { alertsOverview } from '../alerts/overview.js';
 import { rulesLink } from '../alerts/ruler.js';
 import { savedSearches } from '../alerts/saved.js';
 import { ask, labelNames, pushExample, within } from '../api/api.js';
-import { el, show } from '../base/dom.js';
-import { quote } from '../base/logql.js';
-import { bytes, several } from '../base/numbers.js';
+import { el, show, visible } from '../base/dom.js';
 import { settings } from '../base/settings.js';
 import { reveal } from '../frame/frame.js';
 import { address, command, lokiNotices, shellWord, skaldctl } from '../frame/notices.js';
 import { now } from '../time/now.js';
-import { writeTime } from '../time/time.js';
+import { resolve, writeTime } from '../time/time.js';
 import { usageLink } from './more.js';
 import { dayUpTo } from './reasons.js';
 import { refusalNotes, refusalsLink, refusalsOverview } from './refusals.js';
@@ -21,127 +18,83 @@ import { refusalNotes, refusalsLink, refusalsOverview } from './refusals.js';
 /** Interval for polling an empty server. */
 const LOOK_MS = 2000;
 
-/** Number of a label's values that are listed. */
-const VALUES_MAX = 200;
+/** Interval between updates of a page whose range reaches the present. */
+const FOLLOW_MS = 60e3;
 
 /** @typedef {import('../query/state.js').State} State */
 /** @typedef {import('../time/time.js').Span} Span */
-
 /**
- * @param {HTMLElement} root
- * @param {Span} span
- * @param {object} actions
- * @param {State} actions.state
- * @param {(change: Partial<State>) => void} actions.go
- * @param {(change: Partial<State>) => void} actions.open like `go`, for the very times that were counted
- * @param {(label: string) => void} actions.remember keeps the label whose values are listed
- * @param {() => void} actions.again
- * @param {() => void} actions.shown
- * @param {AbortSignal} signal
+ * @typedef {object} Actions
+ * @property {State} state
+ * @property {(change: Partial<State>) => void} go
+ * @property {(change: Partial<State>, counted: Span) => void} open like `go`, for the very times that were counted
+ * @property {(label: string) => void} remember keeps the label whose values are listed
+ * @property {() => void} again
+ * @property {() => void} shown
  */
+
+/** @param {HTMLElement} root @param {Span} span @param {Actions} actions @param {AbortSignal} signal */
 export async function start(root, span, actions, signal) {
   show(root, el('p', { class: 'quiet' }, 'Looking for labels …'));
   reveal('start');
-  const [labels, findings] = await Promise.all([labelNames(span, undefined, signal), lokiNotices(signal)]);
-  const names = labels.filter((name) => !name.startsWith('__'));
+  const labelsIn = async (/** @type {Span} */ times) =>
+    (await labelNames(times, undefined, signal)).filter((name) => !name.startsWith('__'));
+  const [names, findings] = await Promise.all([labelsIn(span), lokiNotices(signal)]);
   const saved = savedSearches(actions.state, actions.go, signal);
   const alerts = alertsOverview(signal);
   if (!names.length) return nothing(root, span, [alerts, saved, ...findings], actions, signal);
-  const { failingServices } = await import('./trouble.js');
+  const [{ Trouble }, { Browse }] = await Promise.all([import('./trouble.js'), import('./browse.js')]);
   signal.throwIfAborted();
-  const failing = names.includes('service_name') && failingServices(span, names, actions.open, signal);
-  const order = ['service_name', 'app', 'namespace', 'job', 'host', 'env', 'container', 'level'];
-  const rank = (/** @type {string} */ name) => (order.includes(name) ? order.indexOf(name) : order.length);
-  names.sort((a, b) => rank(a) - rank(b) || a.localeCompare(b));
-  const list = el('div', { class: 'volumes' });
-  const tabs = names.map((name) => {
-    const onclick = () => {
-      actions.remember(name);
-      choose(name).catch(() => {});
-    };
-    return el('button', { onclick }, name === 'service_name' ? 'Services' : name);
-  });
-
-  /** @param {string} name */
-  async function choose(name) {
-    for (const [at, tab] of tabs.entries()) tab.setAttribute('aria-pressed', String(names[at] === name));
-    const query = `{${name}=~".+"}`;
-    // Each tab has its own place, so that a late answer cannot fill that of another.
-    const place = el('div', null, el('p', { class: 'quiet' }, 'Looking for values …'));
-    show(list, place);
-    const parameters = { query, targetLabels: name, limit: VALUES_MAX, ...within(span) };
-    const answer = await ask('loki/api/v1/index/volume', parameters, signal).catch((error) => {
-      show(place, el('p', { class: 'problem' }, `Values of ${name}: ${error.message}`));
-      throw error;
-    });
-    /** @type {{ value: string, size: number }[]} */
-    const found = answer.data.result.map(
-      (/** @type {{ metric: Record<string, string>, value: [number, string] }} */ { metric, value }) => ({
-        value: metric[name] ?? '',
-        size: Number(value[1]),
-      }),
-    );
-    found.sort((a, b) => b.size - a.size);
-    const most = found[0]?.size ?? 1;
-    const rows = found.map(({ value, size }) => {
-      const bar = el('span', { class: 'bar' });
-      bar.style.width = `${(100 * size) / most}%`;
-      return el(
-        'li',
-        null,
-        el(
-          'button',
-          { onclick: () => actions.go({ query: `{${name}=${quote(value)}}` }) },
-          bar,
-          el('span', { class: 'name' }, value),
-          el('span', { class: 'quiet' }, bytes(size)),
-        ),
-      );
-    });
-    show(
-      place,
-      el('ul', null, ...rows),
-      el(
-        'p',
-        { class: 'quiet' },
-        found.length === VALUES_MAX && 'The largest ',
-        `${several(found.length, 'value')} of ${name}, by the size of their lines in this time range`,
-      ),
-    );
-    return found;
-  }
-
-  const services = await choose(names.includes(actions.state.by) ? actions.state.by : names[0]).catch((error) => {
+  const [trouble, browse] = [new Trouble(actions, signal), new Browse(actions, signal)];
+  const refused = refusalsOverview(span, signal);
+  const listed = trouble.update(span, names);
+  const services = await browse.update(span, names).catch((error) => {
     // Without a tenant or a server, the page has its own remedies.
     if (signal.aborted || ![400, 429, 500, 504].includes(error.status)) throw error;
     return [];
   });
+  signal.throwIfAborted();
   // The line that the banner and this page suggest must not take the example away.
   const isNew = services.length === 1 && services[0].value === 'hello';
-  const all = el(
-    'button',
-    { class: 'main', onclick: () => actions.go({ query: `{${names[0]}=~".+"}` }) },
-    'Show the newest lines of all',
-  );
   show(
     root,
     alerts,
-    refusalsOverview(span, signal),
-    failing,
+    refused,
+    trouble.root,
     saved,
-    el('h2', null, 'Browse by label'),
-    el('div', { class: 'choice tabs', role: 'group', 'aria-label': 'By label' }, ...tabs),
-    list,
-    all,
+    ...browse.elements,
     isNew && exampleOffer(actions.go, signal).element,
     el('p', null, rulesLink()),
     el('p', null, usageLink()),
     el('p', null, refusalsLink()),
     ...findings,
   );
+  // Saved searches are not counted again, because each may read any number of lines.
+  const update = async (/** @type {Span} */ times) => {
+    // If the server is away, each part says so in its place.
+    const labels = await labelsIn(times).catch(() => names);
+    if (signal.aborted) return;
+    if (!labels.length) return actions.again();
+    alertsOverview(signal, alerts);
+    refusalsOverview(times, signal, refused);
+    await Promise.allSettled([trouble.update(times, labels), browse.update(times, labels)]);
+  };
+  listed.then(() => follow(actions.state, signal, update));
 }
 
-/** @param {HTMLElement} root @param {Span} span @param {HTMLElement[]} findings @param {Parameters<typeof start>[2]} actions @param {AbortSignal} signal */
+/** Calls `update` for as long as `range` reaches the present. @param {State} range @param {AbortSignal} signal @param {(span: Span) => Promise<void>} update */
+async function follow(range, signal, update) {
+  while (now() - resolve(range).to < FOLLOW_MS && (await pause(FOLLOW_MS, signal))) await update(resolve(range));
+}
+
+/** Waits for `ms`, and then until the tab is visible. Returns whether the page is still open. @param {number} ms @param {AbortSignal} signal */
+async function pause(ms, signal) {
+  await new Promise((done) => setTimeout(done, ms));
+  await visible();
+  return !signal.aborted;
+}
+
+/** @param {HTMLElement} root @param {Span} span @param {HTMLElement[]} findings @param {Actions} actions @param {AbortSignal} signal */
 async function nothing(root, span, findings, actions, signal) {
   const refused = el('div');
   const elsewhere = await lineOutside(span, refused, signal);
@@ -172,8 +125,7 @@ async function nothing(root, span, findings, actions, signal) {
     ),
   );
   actions.shown();
-  while (!signal.aborted) {
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+  while (await pause(LOOK_MS, signal)) {
     const recent = { from: span.from, to: now() };
     const [labels, other] = await Promise.all([
       labelNames(recent, undefined, signal).catch(() => []),
@@ -184,7 +136,7 @@ async function nothing(root, span, findings, actions, signal) {
   }
 }
 
-/** A button that pushes the example and opens its search. @param {Parameters<typeof start>[2]['go']} go @param {AbortSignal} signal */
+/** A button that pushes the example and opens its search. @param {Actions['go']} go @param {AbortSignal} signal */
 function exampleOffer(go, signal) {
   const text = 'The example has about 7000 generated lines of a shop whose payments fail. They stay stored.';
   const problem = el('p', { class: 'problem', role: 'alert' });
