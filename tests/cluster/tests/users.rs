@@ -9,6 +9,7 @@ mod contrast;
 mod days;
 mod hidden;
 mod metadata;
+mod new_messages;
 mod processes;
 mod query_text;
 mod refusals;

@@ -3,7 +3,18 @@
 
 use crate::tokens::{Kind, Token};
 
-const NAMES: &[u8] = b"JanFebMarAprMayJunJulAugSepOctNovDecMonTueWedThuFriSatSun";
+#[rustfmt::skip]
+const NAMES: [&[u8]; 19] = [
+    b"January", b"February", b"March", b"April", b"May", b"June", b"July", b"August", b"September", b"October", b"November",
+    b"December", b"Monday", b"Tuesday", b"Wednesday", b"Thursday", b"Friday", b"Saturday", b"Sunday",
+];
+
+/// Returns whether `word` names a month, a day or a half of the day. In lower case, `may` and `sat` are prose.
+pub(crate) fn is_word(word: &[u8]) -> bool {
+    let is_name =
+        |name: &&[u8]| name[0] == word[0] && [&name[..3], name].iter().any(|it| it.eq_ignore_ascii_case(word));
+    word.first().is_some_and(u8::is_ascii_uppercase) && (matches!(word, b"AM" | b"PM") || NAMES.iter().any(is_name))
+}
 
 /// Marks the tokens of dates in `gaps`. A date and the gaps that follow it become one, because days are padded with
 /// varying space.
@@ -35,7 +46,7 @@ fn starts_date(tokens: &[Token<'_>]) -> bool {
 }
 
 fn is_name(token: &Token<'_>) -> bool {
-    NAMES.chunks(3).any(|name| name == token.text)
+    token.text.len() == 3 && NAMES.iter().any(|name| name.starts_with(token.text))
 }
 
 /// Whether the token could be a day, a month or a year.

@@ -15,14 +15,14 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 pub use skeletons::Skeletons;
 
 use crate::{
-    LEVEL_LABELS, Line, find,
+    Line, find,
     tokens::{Kind, tokens},
 };
 
 /// Bytes of a line that are kept; the rest becomes a value.
 const LINE_BYTES_MAX: usize = 2048;
 /// Characters of a level that are kept.
-const LEVEL_CHARS_MAX: usize = 64;
+pub(crate) const LEVEL_CHARS_MAX: usize = 64;
 /// Number of distinct words, and of distinct other tokens, that count as novel at one position.
 const WORDS_MAX: usize = 64;
 const VALUES_MAX: usize = 4;
@@ -47,7 +47,8 @@ pub struct Example {
 }
 
 impl Example {
-    fn line(&self, weight_min: u64) -> Line<'_> {
+    /// Returns it as a line of at least this weight.
+    pub fn line(&self, weight_min: u64) -> Line<'_> {
         Line { text: &self.text, group: &self.level, count: self.count, weight: self.weight.max(weight_min) }
     }
 }
@@ -80,12 +81,8 @@ impl Examples {
 
     /// Likewise offers the groups that [`Skeletons`] has made.
     pub fn offer_skeletons(&mut self, groups: &GroupedRows, scale: f64) {
-        let rows = &groups.examples;
-        for (labels, row) in rows.streams().flat_map(|(labels, range)| range.map(move |row| (labels, row))) {
-            let of_metadata = |name| str::from_utf8(rows.metadata.value(name, row)).ok().filter(|it| !it.is_empty());
-            let level = LEVEL_LABELS.into_iter().find_map(|name| of_metadata(name).or_else(|| labels.get(name)));
-            let line = Line { count: groups.sizes[row], ..Line::new(rows.lines.get(row), level.unwrap_or("")) };
-            self.offer(line, rows.timestamps[row], scale);
+        for (line, &timestamp) in Skeletons::lines(groups).zip(groups.examples.timestamps.iter()) {
+            self.offer(line, timestamp, scale);
         }
     }
 

@@ -12,6 +12,8 @@
 //! from those, and a [`PatternSet`] then counts all lines. [`fields`] collects the fields of lines, and [`contrast`] counts
 //! and judges their values. Both name them by `naming`.
 //!
+//! A comparison with a baseline reads [`MaskedLines`], and splits off the lines that have [`new_words`].
+//!
 //! Not here: the source of lines, their time buckets, response formats and the decision to cancel.
 
 mod align;
@@ -21,8 +23,10 @@ pub mod contrast;
 mod dates;
 mod examples;
 pub mod fields;
+mod masks;
 mod matching;
 mod naming;
+pub mod new_words;
 mod template;
 #[cfg(test)]
 mod tests;
@@ -34,6 +38,7 @@ use std::collections::BTreeMap;
 use skald_logql_engine::LogEntry;
 
 pub use examples::{Example, Examples, Skeletons};
+pub use masks::MaskedLines;
 pub use matching::PatternSet;
 
 /// Labels that hold a line's level: the one derived at ingestion, then the line's own.

@@ -127,7 +127,7 @@ impl<'a> Template<'a> {
     }
 }
 
-fn is_identifier(text: &[u8]) -> bool {
+pub(crate) fn is_identifier(text: &[u8]) -> bool {
     text.iter().all(|byte| byte.is_ascii_alphanumeric() || *byte == b'_')
         && text.first().is_some_and(|byte| !byte.is_ascii_digit())
 }

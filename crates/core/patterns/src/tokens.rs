@@ -51,20 +51,25 @@ impl Token<'_> {
 pub(crate) fn tokens(line: &[u8]) -> Vec<Token<'_>> {
     let mut out = Vec::with_capacity(TOKENS_MAX.min(line.len() / 2) + 1);
     let mut rest = line;
-    while let Some(&first) = rest.first() {
-        let token = match first {
-            _ if out.len() == TOKENS_MAX => Token { text: rest, ..Token::GAP },
-            _ if is_in_word(first) => word(rest),
-            _ if first.is_ascii_whitespace() => {
-                let len = rest.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
-                Token { text: &rest[..len], kind: Kind::Space, varies: false }
-            }
-            _ => Token { text: &rest[..1], kind: Kind::Sign, varies: false },
-        };
+    while let Some(token) = first_token(rest) {
+        let token = if out.len() == TOKENS_MAX { Token { text: rest, ..Token::GAP } } else { token };
         rest = &rest[token.text.len()..];
         out.push(token);
     }
     out
+}
+
+/// Returns the token at the start of `text`, unless that is empty.
+#[inline]
+pub(crate) fn first_token(text: &[u8]) -> Option<Token<'_>> {
+    Some(match *text.first()? {
+        first if is_in_word(first) => word(text),
+        first if first.is_ascii_whitespace() => {
+            let len = text.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
+            Token { text: &text[..len], kind: Kind::Space, varies: false }
+        }
+        _ => Token { text: &text[..1], kind: Kind::Sign, varies: false },
+    })
 }
 
 pub(crate) fn is_in_word(byte: u8) -> bool {

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// If more words than this take one place in an otherwise equal sentence, they are values.
-const ALTERNATIVES_MAX: usize = 4;
+pub(crate) const ALTERNATIVES_MAX: usize = 4;
 
 /// Returns a hash of the wording of each template.
 pub(crate) fn wordings(templates: &[Template<'_>]) -> Vec<u64> {

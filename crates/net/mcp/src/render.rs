@@ -73,10 +73,19 @@ pub(crate) fn fields(response: &Value, limit: usize) -> Answer {
 pub(crate) fn patterns(response: &Value, details: &[String], limit: usize) -> Answer {
     let rows = items(&response["data"]).enumerate().map(|(at, pattern)| {
         let lines: u64 = items(&pattern["samples"]).filter_map(|sample| sample[1].as_u64()).sum();
+        let before = match (pattern["baseline"].as_u64(), items(&pattern["includes"]).count()) {
+            (None, _) => String::new(),
+            (Some(0), _) => " before: 0 (new)".to_owned(),
+            (Some(lines), 0) => format!(" before: {lines}"),
+            (Some(lines), new) => format!(" before: {lines} (includes {new} new)"),
+        };
         shorten(&format!("{lines} {} {}", text(&pattern["level"]), quote(text(&pattern["pattern"]))))
             + &shorten(details.get(at).map_or("", String::as_str))
+            + &before
     });
-    Answer::of(rows, limit)
+    let mut answer = Answer::of(rows, limit);
+    answer.notes.extend(response["uncertain"].as_str().map(str::to_owned));
+    answer
 }
 
 /// Renders the series of a vector or a matrix, largest first.

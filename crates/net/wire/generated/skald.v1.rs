@@ -4094,7 +4094,7 @@ pub struct SurveyTask {
     /// If not 0, only so many millionths of the lines are read, in pages from the whole range.
     #[prost(uint32, tag = "9")]
     pub sample_ppm: u32,
-    #[prost(oneof = "survey_task::Question", tags = "5, 6, 7, 8")]
+    #[prost(oneof = "survey_task::Question", tags = "5, 6, 7, 8, 10, 11")]
     pub question: ::core::option::Option<survey_task::Question>,
 }
 /// Nested message and enum types in `SurveyTask`.
@@ -4110,6 +4110,11 @@ pub mod survey_task {
         Counts(super::CountsRequest),
         #[prost(message, tag = "8")]
         Values(super::ValuesRequest),
+        /// Like examples, but of all lines in their masked form.
+        #[prost(uint32, tag = "10")]
+        MaskedExamples(u32),
+        #[prost(message, tag = "11")]
+        Words(super::WordsRequest),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4152,6 +4157,15 @@ pub struct CountsRequest {
     #[prost(int64, tag = "2")]
     pub step_ns: i64,
 }
+/// Asks for the words that masked lines have in the gaps of patterns.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WordsRequest {
+    #[prost(string, repeated, tag = "1")]
+    pub patterns: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The words of the baseline. If there are any, the outcome has examples of the others.
+    #[prost(fixed64, repeated, tag = "2")]
+    pub known: ::prost::alloc::vec::Vec<u64>,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SurveyOutcome {
     /// True if not every line was read.
@@ -4170,6 +4184,8 @@ pub struct SurveyOutcome {
     /// Each has other lines.
     #[prost(message, repeated, tag = "6")]
     pub values: ::prost::alloc::vec::Vec<ValueCounts>,
+    #[prost(message, repeated, tag = "7")]
+    pub words: ::prost::alloc::vec::Vec<WordCount>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DetectedField {
@@ -4213,6 +4229,16 @@ pub struct PatternCounts {
     pub steps: ::prost::alloc::vec::Vec<i64>,
     #[prost(double, repeated, tag = "2")]
     pub lines: ::prost::alloc::vec::Vec<f64>,
+}
+/// skald_patterns::new_words::WordCount
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WordCount {
+    #[prost(fixed64, tag = "1")]
+    pub word: u64,
+    #[prost(fixed64, tag = "2")]
+    pub place: u64,
+    #[prost(uint64, tag = "3")]
+    pub lines: u64,
 }
 /// skald_patterns::contrast::ValueCounts
 #[derive(Clone, PartialEq, ::prost::Message)]

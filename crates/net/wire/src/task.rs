@@ -281,6 +281,18 @@ pub enum SurveyKind {
         /// Maximum number of lines.
         limit: u32,
     },
+    /// Representatives of all lines in their masked form.
+    MaskedExamples {
+        /// Maximum number of lines.
+        limit: u32,
+    },
+    /// Number of masked lines for each word in the gaps of patterns.
+    Words {
+        /// Patterns in the syntax of the `|>` filter, unquoted.
+        patterns: Vec<String>,
+        /// The words of the baseline. If there are any, the outcome has examples of the others.
+        known: Vec<u64>,
+    },
     /// Number of lines for each pattern and step.
     Counts {
         /// Patterns in the syntax of the `|>` filter, unquoted.
@@ -395,6 +407,11 @@ mod tests {
                 }),
             ),
             (SurveyKind::Examples { limit: 4 }, Question::Examples(4)),
+            (SurveyKind::MaskedExamples { limit: 4 }, Question::MaskedExamples(4)),
+            (
+                SurveyKind::Words { patterns: vec!["p".into()], known: vec![4] },
+                Question::Words(pb::WordsRequest { patterns: vec!["p".into()], known: vec![4] }),
+            ),
             (
                 SurveyKind::Counts { patterns: vec!["p".into()], step_ns: 4 },
                 Question::Counts(pb::CountsRequest { patterns: vec!["p".into()], step_ns: 4 }),

@@ -2,6 +2,7 @@
 //!
 //! [`detected`], [`patterns`] and [`contrast`] send [`survey`] tasks. [`matching`] tells them when to read only a sample.
 
+mod baseline;
 mod changed_field;
 mod contrast;
 mod detected;
@@ -17,13 +18,14 @@ mod survey;
 mod usage;
 mod volume;
 
+pub(crate) use baseline::given_baseline;
 pub(crate) use changed_field::ChangedField;
 pub(crate) use contrast::{Contrast, ContrastRequest, Finding, run_contrast};
 pub(crate) use detected::{Detected, detect_fields, detected_labels};
 pub(crate) use metadata_hint::MetadataHint;
 pub(crate) use metadata_values::list_values_in_lines;
 pub(crate) use missing_lines::warn_of_missing_lines;
-pub(crate) use patterns::{PatternSeries, Patterns, costly_patterns, find_patterns};
+pub(crate) use patterns::{PatternSeries, Patterns, compare_patterns, costly_patterns, find_patterns};
 pub(crate) use reasons::{Inquiry, Suggestion};
 pub(crate) use refusals::{RefusalsRequest, report_refusals};
 pub(crate) use streams::{

@@ -88,7 +88,7 @@ async fn tools_answer_briefly_within_the_rights_of_the_user() -> Result<()> {
         ("count", json!({"query": shop, "by": 5}), true, "the argument by must be of the type string"),
         ("search", json!({"query": "{env=`dev`}"}), false, "Values of env include \"prod\".]"),
         ("search", json!({"query": "{app=`shop`} stauts:500"}), false, "has the field stauts. Fields include status"),
-        ("patterns", json!({"query": shop, "compare": true}), false, " from \"shop\" before: 0\n"),
+        ("patterns", json!({"query": shop, "compare": true}), false, " from \"shop\" before: 0 (new)\n"),
         ("search", json!({"query": shop, "from": "1h"}), true, "has no argument \"from\""),
     ];
     let calls: Value =

@@ -1,5 +1,7 @@
 //! `patterns`: lists common patterns of lines, quoted for use in a query.
 
+use std::cmp::Reverse;
+
 use anstyle::Style;
 use serde::{Deserialize, Serialize};
 use skald_logql::syntax::quote;
@@ -24,8 +26,20 @@ struct Pattern {
     #[serde(default)]
     samples: Vec<(i64, u64)>,
     /// Number of lines in the preceding range, with `--compare`.
-    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    #[serde(rename(deserialize = "baseline"), skip_serializing_if = "Option::is_none")]
     before: Option<u64>,
+    /// The new patterns whose lines it counts too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    includes: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Found {
+    #[serde(default, rename = "data")]
+    patterns: Vec<Pattern>,
+    uncertain: Option<String>,
+    #[serde(default)]
+    warnings: Vec<String>,
 }
 
 /// Result of an instant query.
@@ -59,31 +73,25 @@ impl Pattern {
 /// If a request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &PatternsArgs) -> anyhow::Result<()> {
     let range = args.range.resolve(session.now, &session.zone)?;
-    let mut patterns = fetch(session, args, &range).await?;
+    let before =
+        Range { start: range.start.saturating_sub_unsigned(range.end.abs_diff(range.start)), end: range.start };
+    let Found { mut patterns, uncertain, .. } = fetch(session, args, &range, args.compare.then_some(&before)).await?;
+    session.report(uncertain.as_slice(), None);
+    // The limit cuts new patterns last.
     let limit = if args.limit == 0 { usize::MAX } else { args.limit };
-    let hidden = patterns.split_off(limit.min(patterns.len()));
+    patterns.sort_by_key(|pattern| (pattern.before != Some(0), Reverse(pattern.lines())));
+    patterns.truncate(limit);
+    patterns.sort_by_key(|pattern| Reverse(pattern.lines()));
     if args.compare {
-        let before =
-            Range { start: range.start.saturating_sub_unsigned(range.end.abs_diff(range.start)), end: range.start };
-        let mut earlier = fetch(session, args, &before).await?;
-        // The same lines can yield different patterns in two ranges, so only a count proves that a pattern is absent.
-        for pattern in &mut patterns {
-            pattern.before = Some(match earlier.iter().find(|old| old.pattern == pattern.pattern) {
-                Some(old) => old.lines(),
-                None => count(session, &args.query, Some(pattern), &before).await?,
-            });
-        }
-        earlier.retain(|old| patterns.iter().chain(&hidden).all(|pattern| pattern.pattern != old.pattern));
-        for old in earlier.into_iter().take(limit) {
-            if count(session, &args.query, Some(&old), &range).await? == 0 {
-                patterns.push(Pattern { before: Some(old.lines()), samples: Vec::new(), ..old });
-            }
-        }
+        // A pattern is gone if it is new in the opposite direction.
+        let earlier = fetch(session, args, &before, Some(&range)).await?.patterns.into_iter();
+        let gone = earlier.filter(|old| old.before == Some(0)).take(limit);
+        patterns.extend(gone.map(|old| Pattern { before: Some(old.lines()), samples: Vec::new(), ..old }));
     }
     let text = match session.mode {
         Mode::Default => {
             // A line can match several patterns, so the total is not the sum of their counts.
-            let total = count(session, &args.query, None, &range).await?;
+            let total = count(session, &args.query, &range).await?;
             render_table(&patterns, total, args.compare, session.palette.heading())
         }
         Mode::Raw => patterns.iter().map(|pattern| format!("{}\n", quote(&pattern.pattern))).collect(),
@@ -92,24 +100,30 @@ pub(crate) async fn run(session: &Session, args: &PatternsArgs) -> anyhow::Resul
     session.print(&patterns, text)
 }
 
-/// Fetches the patterns of a range, most frequent first.
-async fn fetch(session: &Session, args: &PatternsArgs, range: &Range) -> anyhow::Result<Vec<Pattern>> {
+/// Fetches the patterns of a range, and their lines in a `baseline`.
+async fn fetch(
+    session: &Session,
+    args: &PatternsArgs,
+    range: &Range,
+    baseline: Option<&Range>,
+) -> anyhow::Result<Found> {
     let mut params =
         vec![("query", args.query.clone()), ("start", nanos_param(range.start)), ("end", nanos_param(range.end))];
     params.extend(args.step.map(|step| ("step", seconds(step))));
-    let mut response: Envelope<Vec<Pattern>> = session.client.get("loki/api/v1/patterns", params).await?;
-    session.report(&response.warnings, None);
-    response.data.sort_by_key(|pattern| std::cmp::Reverse(pattern.lines()));
-    Ok(response.data)
+    if let Some(baseline) = baseline {
+        params.extend([("baseline_start", nanos_param(baseline.start)), ("baseline_end", nanos_param(baseline.end))]);
+    }
+    let found: Found = session.client.get("loki/api/v1/patterns", params).await?;
+    session.report(&found.warnings, None);
+    let is_compared = baseline.is_none() || found.patterns.iter().all(|pattern| pattern.before.is_some());
+    anyhow::ensure!(is_compared, "the server does not compare patterns: upgrade it, or leave out --compare");
+    Ok(found)
 }
 
-/// Counts the lines of `query` in a range that match `pattern`, or all of them.
-async fn count(session: &Session, query: &str, pattern: Option<&Pattern>, range: &Range) -> anyhow::Result<u64> {
-    let mut stages = pattern.map_or_else(String::new, |pattern| format!("|> {} ", quote(&pattern.pattern)));
+/// Counts the lines of `query` in a range.
+async fn count(session: &Session, query: &str, range: &Range) -> anyhow::Result<u64> {
     // Lines on which a stage fails count, too. A bare selector stays bare, so that the index can serve it.
-    if !query.trim_end().ends_with('}') {
-        stages.push_str("| drop __error__, __error_details__ ");
-    }
+    let stages = if query.trim_end().ends_with('}') { "" } else { "| drop __error__, __error_details__ " };
     let millis = range.end.abs_diff(range.start).div_ceil(1_000_000);
     // The line break ends a comment in the query.
     let query = format!("sum(count_over_time({query}\n{stages}[{millis}ms]))");
@@ -126,7 +140,11 @@ fn render_table(patterns: &[Pattern], total: u64, compares: bool, heading: Style
         if let Some(before) = pattern.before {
             cells.extend([before.to_string(), pattern.change(before)]);
         }
-        cells.extend([pattern.level.clone(), quote(&pattern.pattern)]);
+        let note = match pattern.includes.len() {
+            0 => String::new(),
+            new => format!(" (includes {new} new)"),
+        };
+        cells.extend([pattern.level.clone(), quote(&pattern.pattern) + &note]);
         cells.into_iter().map(|cell| (cell, Style::new())).collect()
     };
     let mut headings = vec![("Lines", Align::Right), ("Share", Align::Right)];

@@ -102,24 +102,27 @@ async fn queries_are_formatted_by_the_server() {
 }
 
 #[tokio::test]
-async fn patterns_are_new_or_gone_only_where_their_filter_finds_nothing() {
-    let now = r#"{"data":[{"pattern":"ok","samples":[[1,6]]},{"pattern":"job <_>","samples":[[1,3]]},
-        {"pattern":"panic","samples":[[1,1]]}]}"#;
-    let before = r#"{"data":[{"pattern":"ok","samples":[[1,4]]},{"pattern":"job 7","samples":[[1,3]]},
-        {"pattern":"backup","samples":[[1,2]]}]}"#;
-    let (three, none) = (r#"{"data":{"result":[{"value":[1,"3"]}]}}"#, r#"{"data":{"result":[]}}"#);
-    let server = Server::start([now, before, three, none, three, none, TOTAL].map(|body| (200, body))).await;
-    let run = server.run(&[&["patterns", "{}", "--compare"], &RANGE[..]].concat(), b"").await;
+async fn patterns_are_compared_in_both_directions_and_the_limit_spares_new_ones() {
+    let now = r#"{"data":[{"pattern":"job <_>","samples":[[1,6]],"baseline":4,"includes":["job lost"]},
+        {"pattern":"ok","samples":[[1,3]],"baseline":3},{"pattern":"job lost","samples":[[1,1]],"baseline":0}],
+        "uncertain":"Only a sample."}"#;
+    let before = r#"{"data":[{"pattern":"ok","samples":[[1,3]],"baseline":3},
+        {"pattern":"backup","samples":[[1,2]],"baseline":0}]}"#;
+    let uncompared = r#"{"data":[{"pattern":"ok","samples":[[1,3]]}]}"#;
+    let server = Server::start([now, before, TOTAL, uncompared].map(|body| (200, body))).await;
+    let args = [&["patterns", "{}", "--compare", "--limit=2"], &RANGE[..]].concat();
+    let run = server.run(&args, b"").await;
     let expect = [
         r#"Lines  Share  Before  Change  Level  Pattern"#,
-        r#"    6  40.0%       4    +50%         "ok""#,
-        r#"    3  20.0%       3     +0%         "job <_>""#,
-        r#"    1   6.7%       0     new         "panic""#,
+        r#"    6  40.0%       4    +50%         "job <_>" (includes 1 new)"#,
+        r#"    1   6.7%       0     new         "job lost""#,
         r#"    0   0.0%       2    gone         "backup""#,
     ];
     assert_eq!(run.stdout.lines().collect::<Vec<_>>(), expect, "{}", run.stderr);
+    assert!(run.stderr.contains("Only a sample."), "{}", run.stderr);
     let received = server.received();
-    assert!(received[1].uri.ends_with("start=1699999990000000000&end=1700000000000000000"));
-    assert!(received[3].uri.contains("panic") && received[3].uri.ends_with("time=1699999999999999999"));
-    assert!(received[5].uri.contains("backup") && received[5].uri.ends_with("time=1700000009999999999"));
+    assert!(received[0].uri.ends_with("baseline_start=1699999990000000000&baseline_end=1700000000000000000"));
+    assert!(received[1].uri.ends_with("baseline_start=1700000000000000000&baseline_end=1700000010000000000"));
+    let run = server.run(&args, b"").await;
+    assert!(run.code == Some(1) && run.stderr.contains("does not compare patterns"), "{}", run.stderr);
 }

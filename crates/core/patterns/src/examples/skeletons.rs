@@ -6,16 +6,30 @@
 
 use std::sync::Arc;
 
-use skald_model::{Excerpt, FieldReader, LineShape, MetadataUse, QueryProfile, ShapeUse};
+use skald_model::{Excerpt, FieldReader, GroupedRows, LineShape, MetadataUse, QueryProfile, ShapeUse};
 
-use crate::LEVEL_LABELS;
+use crate::{LEVEL_LABELS, Line};
 
 /// Stands for a value. It has so many digits that every word with it is a gap.
 const GAP: &[u8] = b"0000";
+/// Likewise for an instant, which [masks](crate::MaskedLines) tell by its colons.
+const INSTANT: &[u8] = b"00:00:00";
 
 /// A reader whose groups are the skeletons of a page.
 #[derive(Debug)]
 pub struct Skeletons(Arc<QueryProfile>);
+
+impl Skeletons {
+    /// Returns the `groups` that this reader has made, as lines.
+    pub fn lines(groups: &GroupedRows) -> impl Iterator<Item = Line<'_>> {
+        let rows = &groups.examples;
+        rows.streams().flat_map(|(labels, range)| range.map(move |row| (labels, row))).map(|(labels, row)| {
+            let of_metadata = |name| str::from_utf8(rows.metadata.value(name, row)).ok().filter(|it| !it.is_empty());
+            let level = LEVEL_LABELS.into_iter().find_map(|name| of_metadata(name).or_else(|| labels.get(name)));
+            Line { count: groups.sizes[row], ..Line::new(rows.lines.get(row), level.unwrap_or("")) }
+        })
+    }
+}
 
 impl Default for Skeletons {
     fn default() -> Self {
@@ -38,7 +52,8 @@ impl FieldReader for Skeletons {
         let (line, mut skeleton, mut done) = (shape.example(), Excerpt::default(), 0);
         for value in &line.values {
             if shape.is_typed(value.slot) {
-                skeleton.after.extend([&line.text[done..value.varying.start], GAP].concat());
+                let gap = if shape.alphabet(value.slot).contains(b':') { INSTANT } else { GAP };
+                skeleton.after.extend([&line.text[done..value.varying.start], gap].concat());
                 done = value.varying.end;
             } else {
                 skeleton.after.extend(&line.text[done..value.whole.start]);

@@ -1,6 +1,6 @@
 //! The tool `patterns`: each pattern with its services and, on request, with its count in the range before.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::collections::BTreeSet;
 
 use skald_logql::syntax::quote;
 use skald_model::SERVICE_NAME_LABEL;
@@ -8,7 +8,7 @@ use skald_model::SERVICE_NAME_LABEL;
 use super::{Call, Query};
 use crate::{answer::Answer, render};
 
-/// Number of patterns that get these details. Each takes a query or two.
+/// Number of patterns whose services are named. Each takes a query.
 const DETAILED_MAX: usize = 20;
 /// Number of a pattern's newest lines whose services are named.
 const SAMPLE_LINES: &str = "20";
@@ -18,18 +18,18 @@ impl Call<'_> {
         let query = self.query().await?;
         self.check_cost(&query).await?;
         let before = self.range.start.saturating_sub(self.range.end.saturating_sub(self.range.start))..self.range.start;
+        let baseline_start = render::timestamp(before.start);
+        let mut params = vec![("query", self.arguments.query.as_str())];
         if self.arguments.compare {
-            Call { range: before.clone(), arguments: Default::default(), ..*self }.check_cost(&query).await?;
+            Call { range: before, arguments: Default::default(), ..*self }.check_cost(&query).await?;
+            params.push(("baseline_start", &baseline_start));
         }
-        let response = self.api.get("patterns", &self.range, &[("query", &self.arguments.query)]).await?;
+        let mut response = self.api.get("patterns", &self.range, &params).await?;
+        // New patterns come first, so that no limit cuts them.
+        response["data"].as_array_mut().into_iter().for_each(|all| all.sort_by_key(|pattern| pattern["new"] != true));
         let mut details = Vec::new();
         for pattern in render::items(&response["data"]).take(self.limit.min(DETAILED_MAX)) {
-            let lines = lines_of(&query, render::text(&pattern["pattern"]));
-            let mut detail = self.services(&lines).await?;
-            if self.arguments.compare {
-                detail += &format!(" before: {}", self.count_in(&lines, &before).await?);
-            }
-            details.push(detail);
+            details.push(self.services(&lines_of(&query, render::text(&pattern["pattern"]))).await?);
         }
         self.render(response, move |response, limit| render::patterns(response, &details, limit)).await
     }
@@ -41,14 +41,6 @@ impl Call<'_> {
             streams.filter_map(|result| result["stream"][SERVICE_NAME_LABEL].as_str()).collect();
         let names: Vec<String> = names.into_iter().map(quote).collect();
         Ok(if names.is_empty() { String::new() } else { format!(" from {}", names.join(", ")) })
-    }
-
-    async fn count_in(&self, lines: &str, range: &Range<i64>) -> Result<String, String> {
-        let window_ms = range.end.abs_diff(range.start).div_ceil(1_000_000);
-        let query = format!("sum(count_over_time({lines} | drop __error__, __error_details__ [{window_ms}ms]))");
-        let time = render::timestamp(range.end.saturating_sub(1));
-        let response = self.api.get("query", range, &[("query", &query), ("time", &time)]).await?;
-        Ok(response["data"]["result"][0]["value"][1].as_str().unwrap_or("0").to_owned())
     }
 }
 

@@ -167,6 +167,8 @@ impl TryFrom<pb::SurveyTask> for SurveyTask {
                 SurveyKind::Values { only, derives }
             }
             Question::Examples(limit) => SurveyKind::Examples { limit },
+            Question::MaskedExamples(limit) => SurveyKind::MaskedExamples { limit },
+            Question::Words(pb::WordsRequest { patterns, known }) => SurveyKind::Words { patterns, known },
             Question::Counts(pb::CountsRequest { patterns, step_ns }) => SurveyKind::Counts { patterns, step_ns },
         };
         let sample = (1..SampleRatio::WHOLE_PPM).contains(&sample_ppm).then_some(SampleRatio { ppm: sample_ppm });

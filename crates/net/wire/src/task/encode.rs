@@ -114,6 +114,8 @@ fn survey(task: SurveyTask) -> pb::SurveyTask {
             Question::Values(pb::ValuesRequest { only, derives })
         }
         SurveyKind::Examples { limit } => Question::Examples(limit),
+        SurveyKind::MaskedExamples { limit } => Question::MaskedExamples(limit),
+        SurveyKind::Words { patterns, known } => Question::Words(pb::WordsRequest { patterns, known }),
         SurveyKind::Counts { patterns, step_ns } => Question::Counts(pb::CountsRequest { patterns, step_ns }),
     };
     let sample_ppm = sample.map_or(0, |ratio| ratio.ppm);

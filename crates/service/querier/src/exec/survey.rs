@@ -1,8 +1,9 @@
 //! Survey tasks, which summarise a selection's lines in bounded time: fields, examples for patterns, or counts of
-//! patterns or of values.
+//! patterns, words or values.
 
 mod examples;
 mod fields;
+mod masked;
 mod tally;
 mod values;
 
@@ -21,6 +22,7 @@ use crate::{
     snapshot::{AllRows, Attempt, SampleSize, Scope, Snapshot, Survey},
 };
 use examples::ExampleSurvey;
+use masked::MaskedSurvey;
 use tally::Tally;
 use values::ValueSurvey;
 
@@ -36,6 +38,12 @@ pub(crate) async fn survey(attempt: &Arc<Attempt>, task: &SurveyTask) -> Result<
             run(attempt, task, move |attempt, expr| ValueSurvey::new(expr, &only, derives, &attempt.budget)).await
         }
         SurveyKind::Examples { limit } => run(attempt, task, move |_, _| Ok(ExampleSurvey::new(limit))).await,
+        SurveyKind::MaskedExamples { limit } => {
+            run(attempt, task, move |attempt, _| Ok(MaskedSurvey::of_examples(limit, range.0.0, &attempt.budget))).await
+        }
+        SurveyKind::Words { patterns, known } => {
+            run(attempt, task, move |attempt, _| MaskedSurvey::of_words(&patterns, &known, &attempt.budget)).await
+        }
         SurveyKind::Counts { patterns, step_ns } => {
             run(attempt, task, move |attempt, _| Tally::new(&patterns, step_ns, range, &attempt.budget)).await
         }

@@ -25,9 +25,13 @@ fn rows(line: Generator, seed: u64) -> Vec<Row> {
 }
 
 async fn examples(rows: &[Row], location: Location, query: &str) -> Vec<pb::ExampleLine> {
+    examples_for(Question::Examples(3000), rows, location, query).await
+}
+
+async fn examples_for(question: Question, rows: &[Row], location: Location, query: &str) -> Vec<pb::ExampleLine> {
     PAGE_BYTES.set(64 << 10);
     let world = World::new(&Vec::from_iter(rows.iter().map(|row| (row.clone(), vec![location])))).await;
-    let task = pb::SurveyTask { question: Some(Question::Examples(3000)), ..task(query, None) };
+    let task = pb::SurveyTask { question: Some(question), ..task(query, None) };
     survey(&world, &task).await.0.examples
 }
 
@@ -73,6 +77,25 @@ async fn skeletons_fit_the_lines_that_they_count() {
                 fitting.into_iter().for_each(|index| is_covered[index] = true);
             }
             assert!(!is_covered.contains(&false), "{query}, seed {seed}");
+        }
+    }
+}
+
+fn dated(i: u64, n: u64) -> String {
+    let time = format!("10:{:02}:{:02}", i / 60, i % 60);
+    format!("2026-03-01 {time},{:03} [01/Mar/2026:{time} +0100] Mar  1 {time} sha256:{n:016x} at {time}", n % 1000)
+}
+
+#[tokio::test]
+async fn masked_examples_do_not_depend_on_how_lines_are_stored() {
+    let generators: [Generator; 7] = [dated, job, request, prose, message, nested, containers];
+    for (line, seed) in generators.into_iter().zip(1..) {
+        let rows = rows(line, seed);
+        for query in [SELECTED, "{app=\"a\"} |= \"7\""] {
+            let masked = async |location| examples_for(Question::MaskedExamples(60), &rows, location, query).await;
+            let expect = masked(Location::Memory(0)).await;
+            assert!(!expect.is_empty());
+            assert_eq!(masked(Location::Folded).await, expect, "{query}, seed {seed}");
         }
     }
 }

@@ -161,12 +161,13 @@ fn add_streams(
 
 /// Adds one tenant's survey. A field or step may now appear twice, as it can across time splits.
 fn add_survey(sum: &mut pb::SurveyOutcome, more: pb::SurveyOutcome) {
-    let pb::SurveyOutcome { sampled, stored_bytes, fields, examples, counts, values } = more;
+    let pb::SurveyOutcome { sampled, stored_bytes, fields, examples, counts, values, words } = more;
     sum.sampled |= sampled;
     sum.stored_bytes += stored_bytes;
     sum.fields.extend(fields);
     sum.examples.extend(examples);
     sum.values.extend(values);
+    sum.words.extend(words);
     sum.counts.resize_with(sum.counts.len().max(counts.len()), Default::default);
     for (sum, more) in sum.counts.iter_mut().zip(counts) {
         sum.steps.extend(more.steps);

@@ -2,8 +2,9 @@
 //!
 //! Patterns are computed on request, so they exist for all stored data and for queries with filters. Normally queriers
 //! find and count them ([`surveyed`]). The fallback applies if a query with stages has too many pages: [`sample`] reads
-//! some lines of each time slice, and [`count`] scales up their counts.
+//! some lines of each time slice, and [`count`] scales up their counts. Requests with a baseline go to [`compared`].
 
+mod compared;
 mod costly;
 mod count;
 mod sample;
@@ -11,6 +12,7 @@ mod surveyed;
 
 use skald_logql::LogExpr;
 
+pub(crate) use compared::compare_patterns;
 pub(crate) use costly::costly_patterns;
 
 use crate::{
@@ -42,13 +44,23 @@ pub(crate) struct Patterns {
     /// Patterns, the most frequent first.
     pub(crate) series: Vec<PatternSeries>,
     pub(crate) warnings: Vec<String>,
+    pub(crate) comparison: Option<Comparison>,
+}
+
+/// The comparison of patterns with a baseline.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Comparison {
+    /// For each series, its lines in the baseline, and the new patterns whose lines it counts too.
+    pub(crate) patterns: Vec<(u64, Vec<String>)>,
+    /// The reason why marks may be missing or mean little.
+    pub(crate) uncertain: Option<&'static str>,
 }
 
 impl Patterns {
     fn new(mut series: Vec<PatternSeries>, warning: Option<String>) -> Self {
         series
             .sort_by_cached_key(|series| std::cmp::Reverse(series.samples.iter().map(|(_, lines)| lines).sum::<u64>()));
-        Self { series, warnings: warning.into_iter().collect() }
+        Self { series, warnings: warning.into_iter().collect(), comparison: None }
     }
 }
 

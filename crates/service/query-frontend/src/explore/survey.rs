@@ -24,6 +24,9 @@ const DAYS: i64 = 32;
 const COLLECTED_BYTES: u64 = 128 << 20;
 const COLLECTED_BYTES_MIN: u64 = 8 << 20;
 
+/// A limit on the bytes of a survey at which it takes no sample.
+pub(crate) const ALL_BYTES: u64 = 1 << 62;
+
 /// A time range with its [`SurveyTask::bytes_max`].
 pub(crate) type SurveySplit = (TimeRange, u64);
 
@@ -53,4 +56,22 @@ pub(crate) async fn run_surveys(
     }
     dispatcher.metrics.partitions.inc_by(tasks.len() as u64);
     stream::iter(tasks).buffered(request.parallelism).map_ok(|(outcome, _)| outcome).try_collect().await
+}
+
+/// Returns the lines of all `parts` that each of the `patterns` matches.
+pub(crate) async fn count_patterns(
+    dispatcher: &Dispatcher,
+    request: &RequestContext,
+    query: &str,
+    parts: &[SurveySplit],
+    sample: Option<SampleRatio>,
+    patterns: &[String],
+) -> Result<Vec<u64>, QueryError> {
+    if patterns.is_empty() {
+        return Ok(Vec::new());
+    }
+    let kind = SurveyKind::Counts { patterns: patterns.to_vec(), step_ns: i64::MAX };
+    let outcomes = run_surveys(dispatcher, request, query, parts, sample, kind).await?;
+    let counts = |index| outcomes.iter().filter_map(move |outcome| outcome.counts.get::<usize>(index));
+    Ok((0..patterns.len()).map(|index| counts(index).flat_map(|it| &it.lines).sum::<f64>().round() as u64).collect())
 }

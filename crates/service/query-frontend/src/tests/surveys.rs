@@ -26,7 +26,8 @@ fn world(sampled: bool, stored_bytes: u64) -> World {
                 values: requested.name.iter().map(|_| day.to_string()).collect(),
                 ..Default::default()
             }),
-            Question::Examples(_) => outcome.examples.push(pb::ExampleLine {
+            Question::Words(_) => outcome.words.push(pb::WordCount { word: 1, place: 0, lines: 1 }),
+            Question::Examples(_) | Question::MaskedExamples(_) => outcome.examples.push(pb::ExampleLine {
                 line: format!("day {day} ends").into(),
                 level: "warn".into(),
                 priority: day as u64,
@@ -92,6 +93,16 @@ async fn patterns_of_all_days_are_counted_by_queriers() {
         json!({"status": "success", "data": [{"pattern": "day <_> ends", "level": "warn", "samples": samples}]});
     for stages in ["", "|=%22day%22"] {
         assert_eq!(of_three_days(&world(false, 1 << 20), "patterns", stages).await, expect);
+    }
+}
+
+#[tokio::test]
+async fn the_comparison_of_a_sample_is_uncertain() {
+    let baseline = format!("&baseline_start={}", MIDNIGHT - 5 * DAY);
+    for is_sampled in [false, true] {
+        let body = of_three_days(&world(is_sampled, 1 << 20), "patterns", &baseline).await;
+        assert_eq!((&body["data"][0]["baseline"], &body["data"][0]["new"]), (&json!(4), &json!(false)));
+        assert_eq!(body["uncertain"].as_str().is_some_and(|text| text.starts_with("Only a sample")), is_sampled);
     }
 }
 

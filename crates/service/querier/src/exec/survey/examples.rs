@@ -11,7 +11,7 @@ use skald_wire::pb;
 use crate::{error::Failure, snapshot::Survey};
 
 /// Maximum number of examples per task, regardless of the request.
-const EXAMPLES_MAX: u32 = 20_000;
+pub(super) const EXAMPLES_MAX: u32 = 20_000;
 
 pub(super) struct ExampleSurvey {
     examples: Examples,
@@ -50,14 +50,11 @@ impl Survey for ExampleSurvey {
     }
 
     fn finish(self) -> pb::SurveyOutcome {
-        let sent = |Example { text, level, count, weight, priority }| pb::ExampleLine {
-            line: text.into(),
-            level,
-            count,
-            weight,
-            priority,
-        };
         let examples = self.examples.finish().into_iter().map(sent).collect();
         pb::SurveyOutcome { examples, ..Default::default() }
     }
+}
+
+pub(super) fn sent(Example { text, level, count, weight, priority }: Example) -> pb::ExampleLine {
+    pb::ExampleLine { line: text.into(), level, count, weight, priority }
 }

@@ -3,7 +3,7 @@
 use skald_logql::Budget;
 use skald_logql_engine::LogEntries;
 use skald_model::{LineCondition, Timestamp};
-use skald_patterns::{PATTERNS_MAX, PatternSet};
+use skald_patterns::{PATTERNS_MAX, PatternSet, new_words::SPLIT_PATTERNS_MAX};
 use skald_segment::ColumnPage;
 use skald_wire::pb;
 
@@ -31,7 +31,7 @@ impl Tally {
         let step_ns = step_ns.max(1);
         let first = from.0.div_euclid(step_ns);
         let steps = to.0.div_euclid(step_ns).abs_diff(first).saturating_add(1);
-        if steps > STEPS_MAX || patterns.len() > PATTERNS_MAX {
+        if steps > STEPS_MAX || patterns.len() > PATTERNS_MAX + SPLIT_PATTERNS_MAX {
             return Err(Failure::bad_request("too many patterns or steps to count"));
         }
         budget.charge(patterns.len() * steps as usize * size_of::<f64>())?;

@@ -11,12 +11,9 @@ use skald_wire::{
 use crate::{
     dispatch::Dispatcher,
     error::QueryError,
-    explore::survey::{self, run_surveys},
+    explore::survey::{self, ALL_BYTES, run_surveys},
     request::{RangeRequest, RequestContext},
 };
-
-/// A limit on the bytes of a survey at which it takes no sample.
-pub(super) const ALL_BYTES: u64 = 1 << 62;
 
 /// The lines of a log query in a range.
 pub(super) struct LineSet {

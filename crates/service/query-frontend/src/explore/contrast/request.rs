@@ -3,12 +3,12 @@
 use skald_http_formats::params::{self, Params};
 use skald_limits::Limits;
 use skald_logql::{LogExpr, syntax::quote};
-use skald_model::{TimeRange, Timestamp};
+use skald_model::TimeRange;
 
 use crate::{
-    dispatch::split::MILLISECOND_NS,
     error::QueryError,
-    request::{self, check},
+    explore::baseline::{allowed_part, given_baseline, outside, widened},
+    request,
 };
 
 /// Default and maximum number of values in a response.
@@ -59,39 +59,21 @@ pub(crate) struct ContrastRequest {
 
 impl ContrastRequest {
     pub(crate) fn parse(params: &Params, now_ns: i64, limits: &Limits) -> Result<Self, QueryError> {
-        let (start_ns, end_ns) = widened(request::time_range(params, now_ns)?);
-        let allowed = |(start_ns, end_ns)| allowed_part(start_ns, end_ns, now_ns, limits);
+        let range = widened(request::time_range(params, now_ns)?);
         let has = |name: &str| !params.get(name).trim().is_empty();
-        let is_against_services = params.get("against").trim() == "services";
-        let other_range = match (has("where"), has("against"), has("baseline_start") || has("baseline_end")) {
-            (_, false, false) => None,
-            (false, true, false) if is_against_services => None,
+        let baseline = match (has("where"), has("against"), has("baseline_start") || has("baseline_end")) {
+            (true, false, false) => Baseline::Rest(params.get("where").trim().to_owned()),
+            (false, true, false) if params.get("against").trim() == "services" => Baseline::Services,
             (false, true, false) => {
-                let shift_ns = parameter(params, "against", params::duration)?;
-                Some((start_ns.saturating_sub(shift_ns), end_ns.saturating_sub(shift_ns)))
+                let shift_ns = params::duration(params.get("against"));
+                let shift_ns = shift_ns.map_err(|error| request::bad_parameter("against", &error))?;
+                let earlier = (range.0.saturating_sub(shift_ns), range.1.saturating_sub(shift_ns));
+                Baseline::Ranges(outside(earlier, range, now_ns, limits)?)
             }
-            (false, false, true) if has("baseline_start") => {
-                let time = |name| parameter(params, name, |text| params::time(text, start_ns));
-                Some(widened((time("baseline_start")?, time("baseline_end")?)))
+            (false, false, _) => {
+                given_baseline(params, range, now_ns, limits)?.map_or(Baseline::None, Baseline::Ranges)
             }
-            (false, false, true) => return Err(QueryError::bad_request("baseline_end needs baseline_start")),
             _ => return Err(QueryError::bad_request("give only one of where, against and baseline_start")),
-        };
-        let baseline = match other_range {
-            Some((from_ns, to_ns)) => {
-                let mut outside = vec![(from_ns, to_ns.min(start_ns)), (from_ns.max(end_ns), to_ns)];
-                outside.retain(|(from_ns, to_ns)| from_ns < to_ns);
-                if outside.is_empty() {
-                    return Err(QueryError::bad_request(
-                        "the baseline has no time outside of the range from start to end",
-                    ));
-                }
-                let ranges: Result<Vec<_>, _> = outside.into_iter().map(allowed).collect();
-                Baseline::Ranges(ranges?.into_iter().flatten().collect())
-            }
-            None if has("where") => Baseline::Rest(params.get("where").trim().to_owned()),
-            None if is_against_services => Baseline::Services,
-            None => Baseline::None,
         };
         let order = match params.get("order") {
             "" | "difference" => Order::Difference,
@@ -105,7 +87,7 @@ impl ContrastRequest {
             _ => return Err(request::bad_parameter("deep", "it is true or false")),
         };
         let limit = request::positive(params, "limit", VALUES_DEFAULT)?.min(VALUES_MAX) as usize;
-        Ok(Self { range: allowed((start_ns, end_ns))?, baseline, order, limit })
+        Ok(Self { range: allowed_part(range, now_ns, limits)?, baseline, order, limit })
     }
 
     /// Returns the condition as a log query, with the selector of `query`. It may be a plain search. CPU-bound.
@@ -122,25 +104,10 @@ impl ContrastRequest {
     }
 }
 
-fn parameter(params: &Params, name: &str, parse: impl Fn(&str) -> Result<i64, String>) -> Result<i64, QueryError> {
-    parse(params.get(name)).map_err(|error| request::bad_parameter(name, &error))
-}
-
-/// Widens a range to whole milliseconds.
-fn widened((start_ns, end_ns): (i64, i64)) -> (i64, i64) {
-    let floor = |time_ns: i64| time_ns.saturating_sub(time_ns.rem_euclid(MILLISECOND_NS));
-    (floor(start_ns), floor(end_ns.saturating_add(MILLISECOND_NS - 1)))
-}
-
-/// Checks a range against the limits, and returns the whole milliseconds of it that are within the lookback.
-fn allowed_part(start_ns: i64, end_ns: i64, now_ns: i64, limits: &Limits) -> Result<Option<TimeRange>, QueryError> {
-    let Some((start_ns, end_ns)) = check::time_range(start_ns, end_ns, now_ns, limits)? else { return Ok(None) };
-    let length_ns = end_ns.saturating_sub(start_ns) / MILLISECOND_NS * MILLISECOND_NS;
-    Ok((length_ns > 0).then(|| (Timestamp(end_ns - length_ns), Timestamp(end_ns))))
-}
-
 #[cfg(test)]
 mod tests {
+    use skald_model::Timestamp;
+
     use super::*;
 
     #[test]

@@ -11,19 +11,15 @@ use skald_logql::{FieldParser, label_names, syntax::quote};
 use skald_logql_engine::LogEntries;
 use skald_model::{Direction, level};
 use skald_patterns::contrast::{LINE, Lines, ValueCounts, ValueLines};
-use skald_wire::task::SurveyKind;
 
-use super::{
-    count::{ALL_BYTES, LineSet},
-    sides::Candidates,
-};
+use super::{count::LineSet, sides::Candidates};
 use crate::{
     engine::Engine,
     error::QueryError,
     explore::{
         matching::count_lines_by,
         patterns::leading_patterns,
-        survey::{self, run_surveys},
+        survey::{self, ALL_BYTES},
     },
     log_query::run_log_query,
     request::{RangeRequest, RequestContext},
@@ -154,21 +150,9 @@ async fn count_patterns(
     set: &LineSet,
     patterns: &[String],
 ) -> Result<Vec<u64>, QueryError> {
-    if patterns.is_empty() {
-        return Ok(Vec::new());
-    }
     let lines = RangeRequest::of_lines(set.log.to_string(), set.range, 1, Direction::Forward);
     let parts: Vec<_> = survey::parts(&lines).into_iter().map(|(range, _)| (range, ALL_BYTES)).collect();
-    let kind = SurveyKind::Counts { patterns: patterns.to_vec(), step_ns: i64::MAX };
-    let outcomes = run_surveys(&engine.dispatcher, request, &lines.query, &parts, None, kind).await?;
-    let sum = |index| {
-        outcomes
-            .iter()
-            .filter_map(|it| it.counts.get(index))
-            .flat_map(|it: &skald_wire::pb::PatternCounts| &it.lines)
-            .sum::<f64>()
-    };
-    Ok((0..patterns.len()).map(|index| sum(index).round() as u64).collect())
+    survey::count_patterns(&engine.dispatcher, request, &lines.query, &parts, None, patterns).await
 }
 
 /// Returns the header that a quarter of some lines have, and a pattern for the host and the program of the first.

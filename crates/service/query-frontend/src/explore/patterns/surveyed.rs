@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// Number of examples from which patterns are derived, and the total that all tasks return.
-const EXAMPLES: usize = 6000;
+pub(super) const EXAMPLES: usize = 6000;
 const EXAMPLES_SENT: usize = 8000;
 /// The examples of one task in a long range, so that each day can show its rare lines.
 const TASK_EXAMPLES_MIN: usize = 600;
@@ -51,8 +51,7 @@ pub(super) async fn find_by_surveys(
 ) -> Result<Option<Patterns>, QueryError> {
     let sample = matching_size(engine, request, &[(expr, range.times())]).await?.sample();
     let (mut parts, before) = (survey::parts(range), request.memory.used());
-    let kind =
-        SurveyKind::Examples { limit: (EXAMPLES_SENT / parts.len().max(1)).clamp(TASK_EXAMPLES_MIN, EXAMPLES) as u32 };
+    let kind = SurveyKind::Examples { limit: examples_per_task(parts.len()) };
     let outcomes = run_surveys(&engine.dispatcher, request, &range.query, &parts, sample, kind).await?;
     let all = outcomes.iter().map(|outcome| outcome.stored_bytes).sum::<u64>().max(1) as f64;
     for ((_, bytes_max), outcome) in parts.iter_mut().zip(&outcomes) {
@@ -102,8 +101,16 @@ pub(crate) async fn leading_patterns(
     Ok(patterns.into_iter().map(|(text, _)| text).collect())
 }
 
+pub(super) fn examples_per_task(tasks: usize) -> u32 {
+    (EXAMPLES_SENT / tasks.max(1)).clamp(TASK_EXAMPLES_MIN, EXAMPLES) as u32
+}
+
+pub(super) fn line_of(sent: &pb::ExampleLine) -> Line<'_> {
+    Line { text: &sent.line, group: &sent.level, count: sent.count, weight: sent.weight }
+}
+
 /// Derives the patterns and returns the text and level of each.
-fn find(
+pub(super) fn find(
     outcomes: &[pb::SurveyOutcome],
     newest: &[LogEntries],
     examples_max: usize,
@@ -112,10 +119,7 @@ fn find(
     let mut examples = Examples::new(examples_max);
     for outcome in outcomes {
         time_slice.check()?;
-        for sent in &outcome.examples {
-            let line = Line { text: &sent.line, group: &sent.level, count: sent.count, weight: sent.weight };
-            examples.add(line, sent.priority);
-        }
+        outcome.examples.iter().for_each(|sent| examples.add(line_of(sent), sent.priority));
     }
     for entry in newest.iter().flat_map(LogEntries::iter) {
         examples.offer(Line::of(entry), entry.timestamp().0, 1.0);
@@ -124,7 +128,12 @@ fn find(
 }
 
 /// `is_partial` means that the patterns come from a sample of too many lines, even if these `outcomes` have counted all.
-fn add_up(patterns: Vec<(String, String)>, outcomes: &[pb::SurveyOutcome], step_ns: i64, is_partial: bool) -> Patterns {
+pub(super) fn add_up(
+    patterns: Vec<(String, String)>,
+    outcomes: &[pb::SurveyOutcome],
+    step_ns: i64,
+    is_partial: bool,
+) -> Patterns {
     let series = patterns.into_iter().enumerate().filter_map(|(number, (pattern, level))| {
         let mut steps = BTreeMap::<i64, f64>::new();
         for counts in outcomes.iter().filter_map(|outcome| outcome.counts.get(number)) {

@@ -14,9 +14,9 @@ use crate::{
     engine::Engine,
     error::QueryError,
     explore::{
-        self, ChangedField, ContrastRequest, StreamSizes, VolumeRequest, count_index_stats, detect_fields,
-        find_patterns, list_all_values, list_labels_or_metadata, list_streams, list_values_in_lines, run_contrast,
-        run_volume_query,
+        self, ChangedField, ContrastRequest, StreamSizes, VolumeRequest, compare_patterns, count_index_stats,
+        detect_fields, find_patterns, given_baseline, list_all_values, list_labels_or_metadata, list_streams,
+        list_values_in_lines, run_contrast, run_volume_query,
     },
     http::{grafana::widen_instant, response},
     inner_query::resolve_log,
@@ -78,11 +78,15 @@ pub(super) async fn patterns(engine: &Engine, call: &Call) -> Result<Bytes, Quer
     let mut range = RangeRequest::parse(&call.params, call.now_ns)?;
     let expr = lines_query(engine, call, &mut range.query).await?;
     let limits = &call.request.limits;
+    let baseline = given_baseline(&call.params, (range.start_ns, range.end_ns), call.now_ns, limits)?;
     let mut patterns = match check::time_range(range.start_ns, range.end_ns, call.now_ns, limits)? {
         Some((start_ns, end_ns)) => {
             let mut range = RangeRequest { start_ns, end_ns, ..range };
             let (expr, _) = resolve_log(engine, &call.request, &mut range, expr).await?;
-            find_patterns(engine, &call.request, &range, &expr).await?
+            match baseline {
+                Some(baseline) => compare_patterns(engine, &call.request, &range, &expr, &baseline).await?,
+                None => find_patterns(engine, &call.request, &range, &expr).await?,
+            }
         }
         None => Default::default(),
     };

@@ -1,0 +1,167 @@
+//! Patterns with their lines in a baseline. Lines with a [new word](skald_patterns::new_words) get a pattern of their own.
+//!
+//! The rounds of tasks are: examples of the range, words of the baseline, words of the range, and counts of both.
+
+use std::collections::HashMap;
+
+use futures::future::try_join;
+use skald_logql::LogExpr;
+use skald_model::TimeRange;
+use skald_patterns::new_words::{self, Split, Vocabulary, WordCount};
+use skald_wire::{
+    pb,
+    task::{SampleRatio, SurveyKind},
+};
+
+use super::{
+    Comparison, Patterns, SECOND_NS,
+    sample::{sampled_step, whole_steps},
+    surveyed::{EXAMPLES, add_up, examples_per_task, find, line_of},
+};
+use crate::{
+    dispatch::check_size,
+    engine::Engine,
+    error::QueryError,
+    explore::{
+        matching::matching_size,
+        survey::{self, ALL_BYTES, SurveySplit, run_surveys},
+    },
+    request::{RangeRequest, RequestContext, inspect},
+};
+
+/// Maximum number of the baseline's words that a task is told. It returns needless examples of the others.
+const KNOWN_WORDS_MAX: usize = 1 << 17;
+
+const EMPTY: &str = "The baseline has no lines, so every pattern is new.";
+const SAMPLED: &str =
+    "Only a sample of the lines or words was compared, so the marks are uncertain. Shorten the range.";
+const CUT: &str = "More messages are new than are listed. Narrow the query to see them.";
+
+/// The lines of the range, or of the baseline.
+struct Side<'a> {
+    engine: &'a Engine,
+    request: &'a RequestContext,
+    query: &'a str,
+    parts: Vec<SurveySplit>,
+    sample: Option<SampleRatio>,
+}
+
+/// Finds the patterns in the lines of a log query, and compares them with its lines in the ranges of `baseline`.
+pub(crate) async fn compare_patterns(
+    engine: &Engine,
+    request: &RequestContext,
+    range: &RangeRequest,
+    expr: &LogExpr,
+    baseline: &[TimeRange],
+) -> Result<Patterns, QueryError> {
+    let (dispatcher, own) = (&engine.dispatcher, [range.times()]);
+    let selections = own.iter().chain(baseline).map(|(from, to)| inspect::log_selection(expr, from.0, to.0));
+    check_size(dispatcher, request, selections.collect()).await?;
+    let side = |ranges| Side::new(engine, request, range, expr, ranges);
+    let ((now, before), memory) = (try_join(side(&own), side(baseline)).await?, request.memory.used());
+
+    let outcomes = now.survey(SurveyKind::MaskedExamples { limit: examples_per_task(now.parts.len()) }).await?;
+    let is_sampled = outcomes.iter().any(|outcome| outcome.sampled);
+    let mut patterns =
+        dispatcher.work_cancellable(move |time_slice| find(&outcomes, &[], EXAMPLES, time_slice)).await?;
+    request.release_since(memory, 0)?;
+    if patterns.is_empty() {
+        let comparison = Comparison { uncertain: is_sampled.then_some(SAMPLED), ..Comparison::default() };
+        return Ok(Patterns { comparison: Some(comparison), ..add_up(patterns, &[], SECOND_NS, is_sampled) });
+    }
+    let (split, uncertain) = find_new_words(&now, &before, &texts(&patterns)).await?;
+    request.release_since(memory, 0)?;
+    let (found, step_ns) = (
+        patterns.len(),
+        if now.sample.is_some() { sampled_step(range) } else { whole_steps(range.step_ns, SECOND_NS) },
+    );
+    patterns.extend(split);
+    let counting = now.survey(SurveyKind::Counts { patterns: texts(&patterns), step_ns });
+    let (outcomes, earlier) = try_join(counting, before.count(texts(&patterns))).await?;
+    let finish = move || {
+        let proposed = texts(&patterns[found..]);
+        let mut patterns = add_up(patterns, &outcomes, step_ns, is_sampled);
+        let lines_before = |pattern: &String| earlier.get(pattern).copied().unwrap_or(0);
+        patterns.series.retain(|it| lines_before(&it.pattern) == 0 || !proposed.contains(&it.pattern));
+        let all = || patterns.series.iter().map(|series| &series.pattern);
+        let new = Vec::from_iter(all().filter(|pattern| lines_before(pattern) == 0).map(String::as_str));
+        let mut comparison = Comparison { patterns: Vec::new(), uncertain };
+        for pattern in all() {
+            let included = if lines_before(pattern) > 0 { new_words::includes(pattern, &new) } else { Vec::new() };
+            comparison.patterns.push((lines_before(pattern), included.into_iter().map(str::to_owned).collect()));
+        }
+        Ok(Patterns { comparison: Some(comparison), ..patterns })
+    };
+    dispatcher.work(finish).await
+}
+
+fn texts(patterns: &[(String, String)]) -> Vec<String> {
+    patterns.iter().map(|(text, _)| text.clone()).collect()
+}
+
+/// Returns the text and the level of the patterns for new words, and the reason for doubts about them.
+async fn find_new_words(
+    now: &Side<'_>,
+    before: &Side<'_>,
+    patterns: &[String],
+) -> Result<(Vec<(String, String)>, Option<&'static str>), QueryError> {
+    let (dispatcher, patterns) = (&now.engine.dispatcher, patterns.to_vec());
+    let outcomes = before.survey(SurveyKind::Words { patterns: patterns.clone(), known: Vec::new() }).await?;
+    let mut is_sampled = outcomes.iter().any(|outcome| outcome.sampled);
+    let merging = move || Ok(vocabulary(&outcomes)).map(|old| (old.frequent(KNOWN_WORDS_MAX), old));
+    let (known, old) = dispatcher.work(merging).await?;
+    if known.is_empty() {
+        return Ok((Vec::new(), Some(if is_sampled { SAMPLED } else { EMPTY })));
+    }
+    let outcomes = now.survey(SurveyKind::Words { patterns: patterns.clone(), known }).await?;
+    is_sampled |= outcomes.iter().any(|outcome| outcome.sampled);
+    let splitting = dispatcher.work_cancellable(move |time_slice| {
+        let examples = Vec::from_iter(outcomes.iter().flat_map(|outcome| &outcome.examples).map(line_of));
+        let mut split = new_words::split(&patterns, [&vocabulary(&outcomes), &old], &examples, || time_slice.check())?;
+        split.patterns.retain(|(text, _)| !patterns.contains(text));
+        Ok(split)
+    });
+    let Split { patterns, is_cut } = splitting.await?;
+    Ok((patterns, is_sampled.then_some(SAMPLED).or(is_cut.then_some(CUT))))
+}
+
+fn vocabulary(outcomes: &[pb::SurveyOutcome]) -> Vocabulary {
+    let mut vocabulary = Vocabulary::default();
+    for &pb::WordCount { word, place, lines } in outcomes.iter().flat_map(|outcome| &outcome.words) {
+        vocabulary.add(WordCount { word, place, lines });
+    }
+    vocabulary
+}
+
+impl<'a> Side<'a> {
+    async fn new(
+        engine: &'a Engine,
+        request: &'a RequestContext,
+        range: &'a RangeRequest,
+        expr: &LogExpr,
+        ranges: &[TimeRange],
+    ) -> Result<Self, QueryError> {
+        let queries = Vec::from_iter(ranges.iter().map(|&times| (expr, times)));
+        let sample = matching_size(engine, request, &queries).await?.sample();
+        let parts_of =
+            |(from, to): &TimeRange| survey::parts(&RangeRequest { start_ns: from.0, end_ns: to.0, ..range.clone() });
+        let parts = ranges.iter().flat_map(parts_of).map(|(part, _)| (part, ALL_BYTES)).collect();
+        Ok(Self { engine, request, query: &range.query, parts, sample })
+    }
+
+    async fn survey(&self, kind: SurveyKind) -> Result<Vec<pb::SurveyOutcome>, QueryError> {
+        run_surveys(&self.engine.dispatcher, self.request, self.query, &self.parts, self.sample, kind).await
+    }
+
+    /// Returns the lines of each pattern. A sample proves no absence, so those that it lacks are counted in all lines.
+    async fn count(&self, mut patterns: Vec<String>) -> Result<HashMap<String, u64>, QueryError> {
+        let (dispatcher, mut counts) = (&self.engine.dispatcher, HashMap::new());
+        for sample in self.sample.map(Some).into_iter().chain([None]) {
+            let lines =
+                survey::count_patterns(dispatcher, self.request, self.query, &self.parts, sample, &patterns).await?;
+            counts.extend(patterns.iter().cloned().zip(lines));
+            patterns.retain(|pattern| counts[pattern] == 0);
+        }
+        Ok(counts)
+    }
+}
