@@ -4,11 +4,11 @@ use anyhow::Result;
 use serde_json::{Value, json};
 use skald_page_tests::{Browser, Key, Skald};
 
-const MINUTE_MS: i64 = 60_000;
-const HOUR_MS: i64 = 60 * MINUTE_MS;
+pub const MINUTE_MS: i64 = 60_000;
+pub const HOUR_MS: i64 = 60 * MINUTE_MS;
 
 /// The page's time, 2025-03-05 12:00:17.500 UTC. No line is later.
-const NOW_MS: i64 = 1_741_176_017_500;
+pub const NOW_MS: i64 = 1_741_176_017_500;
 
 /// Stops the clock. Requests that match `window.broken` fail, and those that match `window.slow` are never answered.
 const SCRIPT: &str = "Date.now = () => NOW_MS;
@@ -20,13 +20,13 @@ const SCRIPT: &str = "Date.now = () => NOW_MS;
     };
     window.texts = (css) => [...document.querySelectorAll(css)].map((e) => e.innerText ?? e.textContent);";
 
-struct Site {
+pub struct Site {
     server: Skald,
-    browser: Browser,
+    pub browser: Browser,
 }
 
 impl Site {
-    async fn start() -> Result<Self> {
+    pub async fn start() -> Result<Self> {
         let (server, browser) = (Skald::start(&[]).await?, Browser::start(1440, 900).await?);
         let source = SCRIPT.replace("NOW_MS", &NOW_MS.to_string());
         browser.devtools("Page.addScriptToEvaluateOnNewDocument", json!({"source": source})).await?;
@@ -35,25 +35,31 @@ impl Site {
     }
 
     /// Pushes a line for each age in milliseconds. `#` stands for the number of the line.
-    async fn push(&self, app: &str, ages: impl IntoIterator<Item = i64>, text: &str, metadata: Value) -> Result<()> {
+    pub async fn push(
+        &self,
+        app: &str,
+        ages: impl IntoIterator<Item = i64>,
+        text: &str,
+        metadata: Value,
+    ) -> Result<()> {
         let line = |(number, age_ms): (usize, i64)| {
             json!([((NOW_MS - age_ms) * 1_000_000).to_string(), text.replace('#', &number.to_string()), metadata])
         };
         self.server.push_values(app, &Vec::from_iter(ages.into_iter().enumerate().map(line))).await
     }
 
-    async fn open(&self, query: &str, parameters: &str) -> Result<()> {
+    pub async fn open(&self, query: &str, parameters: &str) -> Result<()> {
         let query: String = query.bytes().map(|byte| format!("%{byte:02x}")).collect();
         self.browser.open(&format!("{}/?query={query}&{parameters}", self.server.url())).await
     }
 
     /// Waits until the elements have exactly these texts.
-    async fn has(&self, css: &str, texts: &[&str]) -> Result<()> {
+    pub async fn has(&self, css: &str, texts: &[&str]) -> Result<()> {
         let expression = format!("JSON.stringify(texts({})) === JSON.stringify({})", json!(css), json!(texts));
         self.browser.until(&expression).await.map(drop)
     }
 
-    async fn holds(&self, expression: &str) -> Result<()> {
+    pub async fn holds(&self, expression: &str) -> Result<()> {
         self.browser.until(expression).await.map(drop)
     }
 
@@ -111,7 +117,7 @@ async fn a_steady_rate_is_flat_up_to_now_and_tables_have_the_points_of_charts() 
     site.has("#metric tbody tr", &["app=\"busy\"\t1\t1\t1\t1", "app=\"burst\"\t0\t0.168\t0\t10"]).await?;
     browser.click("#metric .choice button", "Lines").await?;
     site.enter_range("11:29", "11:31").await?;
-    site.has(".legend .c1:first-child", &["app=\"burst\""]).await?;
+    site.has(".legend tr:first-child .c1", &["app=\"burst\""]).await?;
 
     let unwrapped = |name: &str| format!("max_over_time({{app=~`bu.*`}} | logfmt | unwrap {name} [$__auto]) by ()");
     let up = unwrapped("up");
@@ -123,7 +129,7 @@ async fn a_steady_rate_is_flat_up_to_now_and_tables_have_the_points_of_charts() 
     site.open(&format!("({up} - 99.99) / ({up} - 99.99)"), "").await?;
     site.holds(r"/^(M[\d. L]+){2}$/.test(document.querySelector('.curve')?.getAttribute('d'))").await?;
     site.open(&format!("{up} * 0"), "").await?;
-    site.has("#metric .value", &["0", "0.5", "1"]).await?;
+    site.has("#metric .value", &["0", "0.2", "0.4", "0.6", "0.8", "1"]).await?;
     let named = |name: &str, query: &str| format!("label_replace({query}, `of`, `{name}`, ``, ``)");
     let (low, high) = (unwrapped("low"), unwrapped("high"));
     let three = [named("low", &low), named("high", &high), named("near", &format!("{high} - 1"))].join(" or ");
@@ -209,11 +215,18 @@ async fn numbers_open_their_lines_and_failures_are_said_in_their_place() -> Resu
     site.open("{app=`pay`}", "view=patterns").await?;
     site.has("#patterns td:nth-child(-n + 2)", &["90", "new", "360", "0%"]).await?;
     browser.shows("#patterns tr:first-child", "database unreachable for order").await?;
+    site.push("link", (1..2 * HOUR_MS).step_by(60_000), "request failed (card declined) for #", json!({})).await?;
+    site.push("link", (1..=12).map(|n| n * 1000), "request failed (database unreachable) for #", json!({})).await?;
+    site.open("{app=`link`}", "view=patterns").await?;
+    site.has("#patterns td:nth-child(-n + 2)", &["12", "new", "72", "+20%"]).await?;
+    browser.shows("#patterns tr:first-child", "(database unreachable)").await?;
+    browser.shows("#patterns tr:last-child", "Includes the lines of 1 new pattern").await?;
     // The gap has only spaces, and the range before has no lines.
     site.push("padded", 1..20, "queue  idle", json!({})).await?;
     site.push("padded", 20..30, "queue idle", json!({})).await?;
     site.open("{app=`padded`}", "view=patterns").await?;
     site.has("#patterns td:nth-child(-n + 2)", &["29", "new"]).await?;
+    browser.shows("#patterns p", "The baseline has no lines").await?;
     browser.click("#patterns .gap", "").await?;
     site.has("dialog td:nth-child(-n + 2)", &["\"  \"", "19", "\" \"", "10"]).await?;
     browser.has_no_problems().await

@@ -7,7 +7,7 @@
 //!
 //! | Folder | Job |
 //! |---|---|
-//! | `base` | elements, popups, settings, numbers, colours, levels and the tokens of LogQL |
+//! | `base` | elements, popups, settings, numbers, colours, levels, and the tokens, shape and unit of a query |
 //! | `time` | the range and its steps |
 //! | `api` | requests to the server: queries, pages of lines, counts and tails |
 //! | `frame` | the fixed elements of the page, its notices and the tenant |

@@ -4,13 +4,13 @@ import { ask, change } from '../api/api.js';
 import { checkbox, el, show } from '../base/dom.js';
 import { findsLines, quote } from '../base/logql.js';
 import { modal } from '../base/popup.js';
+import { countIn, lengthOf, windowsIn, withWindows } from '../base/shape.js';
 import { duration } from '../time/time.js';
 import { LINES, measured, narrowed, needsOneSeries, SENTENCES, valuesFor, valuesOf } from './condition.js';
 import { keepMute } from './mute.js';
 import { Preview } from './preview.js';
 import { NO_RECEIVER, SEARCHES } from './ruler.js';
 import { namingForm, report } from './saved.js';
-import { countIn, lengthOf, windowsIn, withWindows } from './shape.js';
 import { saveAlert, storedAlerts } from './store.js';
 import { skipsValues } from './unreadable.js';
 

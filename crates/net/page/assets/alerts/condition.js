@@ -3,8 +3,6 @@
 import { ask } from '../api/api.js';
 import { counting } from '../api/counts.js';
 import { findsLines, groupedBy, quote, withVariables } from '../base/logql.js';
-import { duration } from '../time/time.js';
-import { LINK } from './ruler.js';
 import {
   bare,
   call,
@@ -17,7 +15,9 @@ import {
   windowsIn,
   withOperands,
   withWindows,
-} from './shape.js';
+} from '../base/shape.js';
+import { duration } from '../time/time.js';
+import { LINK } from './ruler.js';
 import { tolerant, withoutTolerance } from './unreadable.js';
 
 /**
@@ -84,7 +84,7 @@ function asLines(expr) {
   const threshold = numberIn(right);
   const isSilence = name === '==' && threshold === 0 && withoutZeros(left) !== left;
   const sum = call(isSilence ? withoutZeros(left) : left);
-  const count = sum?.name === 'sum' && (sum.isByNothing || !sum.hasGrouping) ? call(sum.argument) : undefined;
+  const count = sum?.name === 'sum' && sum.grouping !== 'without' && !sum.labels ? call(sum.argument) : undefined;
   if (count?.name !== 'count_over_time' || !(isSilence || (name === '>' && threshold >= 0))) return undefined;
   const [window] = windowsIn(count.argument);
   if (window?.end !== count.argument.length) return undefined;

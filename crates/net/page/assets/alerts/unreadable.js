@@ -1,7 +1,7 @@
 // One line that a stage cannot read fails a whole metric query. These stages keep an alert's query from failing so.
 
 import { groupedBy, tokens, unquote } from '../base/logql.js';
-import { pipelinesIn } from './shape.js';
+import { pipelinesIn } from '../base/shape.js';
 
 /** A count keeps such lines. Without them, an alert on too few lines could fire. */
 const COUNT_ALL = '| drop __error__, __error_details__';

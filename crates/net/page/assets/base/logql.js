@@ -218,39 +218,10 @@ export function selectsOnlyLevels(query) {
   return /^\{[^}]*\}(?:(?:\||or)(?:detected_)?level[=!~]+")*$/.test(code.join('').replace(/\s/g, ''));
 }
 
-/** Returns whether every window of a metric query is the whole time range. @param {string} query */
-export function isTotal(query) {
-  const code = tokens(query).map(({ kind, text }) => (kind === 'string' || kind === 'comment' ? '' : text));
-  return (
-    code
-      .join('')
-      .match(/\[.*?\]/g)
-      ?.every((window) => window.includes('__range')) ?? false
-  );
-}
-
 /** Returns the labels after each `by` of a metric query. @param {string} query */
 export function groupedBy(query) {
   const code = tokens(query).map(({ kind, text }) => (kind === 'string' || kind === 'comment' ? '' : text));
   return [...code.join(' ').matchAll(/\bby \(([^)]*)\)/g)].flatMap(([, names]) => names.match(/\w+/g) ?? []);
-}
-
-/**
- * Returns how many series a step can have if a metric query only counts lines or bytes, and otherwise 0. In a step with
- * fewer, a missing value means 0.
- *
- * @param {string} query
- */
-export function countsMax(query) {
-  const code = tokens(query)
-    .map(({ kind, text }) => (kind === 'string' || kind === 'comment' ? '' : text))
-    .join('')
-    .replace(/(by|without)\([\w,]*\)/g, '$1');
-  const start =
-    /^(?:[\d.]+\*)?(?:topk\((\d+),)?(?:sum(?:by|without)?\()?(?:(?:count|bytes)_over_time|(?:bytes_)?rate)\(/;
-  const found = start.exec(code);
-  const end = /^[^[]*\[[^\]]*\](offset\w+)?\)+((by|without)\)?)?([*/][\d.]+)*$/;
-  return found && end.test(code) && !code.includes('unwrap') ? Number(found[1] ?? Infinity) : 0;
 }
 
 /**

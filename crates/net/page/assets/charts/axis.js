@@ -24,9 +24,9 @@ export function timeAxis(span, xOf, y) {
   return [svg('line', { class: 'axis', x1: left, x2: right, y1: y + 0.5, y2: y + 0.5 }), ...marks];
 }
 
-/** Returns round values from `low` or below to `high` or above, at most six. @param {number} low @param {number} high */
-export function roundValues(low, high) {
-  const least = (high - low || 1) / 4;
+/** Returns round values from `low` or below to `high` or above, in about `steps` steps or fewer. @param {number} low @param {number} high */
+export function roundValues(low, high, steps = 4) {
+  const least = (high - low || 1) / steps;
   const power = 10 ** Math.floor(Math.log10(least));
   const step = power * ([1, 2, 5].find((factor) => factor * power >= least) ?? 10);
   // A value on a tick must not add another by an error of rounding.

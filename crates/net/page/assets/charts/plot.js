@@ -2,11 +2,10 @@
 // range to whole steps.
 
 import { el, show, svg } from '../base/dom.js';
-import { exact, short } from '../base/numbers.js';
-import { describePart, shareWithin, writeSpan } from '../time/time.js';
+import { describePart, shareWithin } from '../time/time.js';
 import { roundValues, timeAxis } from './axis.js';
 
-/** @typedef {{ name: string, colour: string, points: Map<number, number> }} Series a point ends its step */
+/** @typedef {{ name: string, colour: string, points: Map<number, number> }} Series a point ends its step, and may be infinite or NaN */
 /** @typedef {import('../time/time.js').Span} Span */
 /** @typedef {(of: number) => number} Scale */
 /**
@@ -14,13 +13,23 @@ import { roundValues, timeAxis } from './axis.js';
  * @property {Span} span
  * @property {number} step
  * @property {number} width
+ * @property {number} [height] with the time axis
  * @property {boolean} hasBars
  * @property {boolean} isCount whether the values are amounts, whose bars are stacked and whose axis begins at 0
  * @property {Span} [counted] the times that the values cover, if the outer steps reach beyond them
- * @property {(value: number) => string} [format]
+ * @property {(value: number) => string} format
+ * @property {(value: number, spread: number) => string} [formatExactly] for the tooltip
+ * @property {(time: number) => string} [describe] names the times that a point covers, if those are not its step
  */
 
-const HEIGHT = 300;
+const HEIGHT = 324;
+
+/** Room for the time axis, and for the marks above the highest value. */
+const BELOW = 24;
+const ABOVE = 16;
+
+/** Room for one step of the value axis. */
+const TICK_PIXELS = 100;
 
 /** Margins, and the width of a character in the labels of the axis. */
 const LEFT_MIN = 44;
@@ -41,25 +50,34 @@ export function extent(values) {
   return [values.reduce((a, b) => Math.min(a, b), Infinity), values.reduce((a, b) => Math.max(a, b), -Infinity)];
 }
 
+/** Orders numbers from the largest, and missing ones last. */
+export function descending(a = NaN, b = NaN) {
+  return Number(Number.isNaN(a)) - Number(Number.isNaN(b)) || b - a || 0;
+}
+
 /** @param {Series[]} series @param {Form} form @param {(span: Span) => void} narrow */
 export function plot(series, form, narrow) {
-  const { span, step, width, hasBars, isCount, counted = span } = form;
+  const { span, step, width, hasBars, isCount, counted = span, format, formatExactly = format } = form;
+  const bottom = (form.height ?? HEIGHT) - BELOW;
   const times = [...new Set(series.flatMap((one) => [...one.points.keys()]))].sort((a, b) => a - b);
   const values =
     hasBars && isCount
-      ? times.map((time) => series.reduce((sum, one) => sum + (one.points.get(time) ?? 0), 0))
-      : series.flatMap((one) => [...one.points.values()]);
+      ? times.map((time) => finiteAt(series, time).reduce((sum, { value }) => sum + value, 0))
+      : series.flatMap((one) => [...one.points.values()].filter(Number.isFinite));
   const [least, most] = extent(values);
   const variation = (most - least) / Math.abs(most);
   // Below a billionth, the differences are errors of rounding.
   const isNarrow = !hasBars && !isCount && variation > 1e-9 && variation < NARROW;
-  const ticks = isNarrow ? roundValues(least, most) : roundValues(Math.min(0, least), Math.max(0, most));
-  const labels = ticks.map((value) => form.format?.(value) ?? short(value, 12));
+  const [from, to] = isNarrow ? [least, most] : [Math.min(0, least), Math.max(0, most)];
+  const ticks = roundValues(from, to, Math.max(4, bottom / TICK_PIXELS));
+  const labels = ticks.map((value) => format(value));
   const left = Math.max(LEFT_MIN, ...labels.map((text) => 8 + CHARACTER_PIXELS * text.length));
   const [low, top] = extent(ticks);
   const x = (/** @type {number} */ time) =>
     left + ((time - span.from) / (span.to - span.from)) * (width - left - RIGHT);
-  const y = (/** @type {number} */ value) => HEIGHT - ((value - low) / (top - low)) * (HEIGHT - 12);
+  const y = (/** @type {number} */ value) => bottom - ((value - low) / (top - low)) * (bottom - ABOVE);
+  const markOf = (/** @type {number} */ time) => x(hasBars ? time - step / 2 : time);
+  const marks = series.flatMap((one) => offScale(one, markOf, bottom));
   const shapes = hasBars
     ? times.flatMap((time) => bars(series, time, form, x, y))
     : series.flatMap((one) => curve(one, x, y, step));
@@ -67,18 +85,17 @@ export function plot(series, form, narrow) {
     svg('line', { class: 'grid', x1: left, x2: width - RIGHT, y1: y(value), y2: y(value) }),
     svg('text', { class: 'value', x: left - 8, y: y(value) + 4 }, labels[at]),
   ]);
-  const band = svg('rect', { class: 'band', y: 0, height: HEIGHT, width: 0 });
-  const cursor = svg('line', { class: 'cursor', y1: 0, y2: HEIGHT, visibility: 'hidden' });
+  const band = svg('rect', { class: 'band', y: 0, height: bottom, width: 0 });
+  const cursor = svg('line', { class: 'cursor', y1: 0, y2: bottom, visibility: 'hidden' });
   const tip = el('div', { class: 'tip', hidden: true });
   const label = `${series.length} series over time; the table has their values`;
-  const axis = timeAxis(span, x, HEIGHT);
-  const drawing = svg('svg', { width, height: HEIGHT + 24 }, band, ...grid, ...axis, ...shapes, cursor);
+  const axis = timeAxis(span, x, bottom);
+  const drawing = svg('svg', { width, height: bottom + BELOW }, band, ...grid, ...axis, ...shapes, ...marks, cursor);
   const figure = el('div', { class: 'figure', role: 'img', 'aria-label': label, tabindex: -1 }, drawing, tip);
 
   /** Position at which a drag began. @type {number | null} */
   let begun = null;
   const place = (/** @type {PointerEvent} */ event) => event.clientX - figure.getBoundingClientRect().left;
-  const markOf = (/** @type {number} */ time) => x(hasBars ? time - step / 2 : time);
   const point = (/** @type {PointerEvent} */ event) => {
     const at = place(event);
     band.setAttribute('x', String(Math.min(at, begun ?? at)));
@@ -88,9 +105,8 @@ export function plot(series, form, narrow) {
     const mark = markOf(time);
     for (const end of ['x1', 'x2']) cursor.setAttribute(end, String(mark));
     cursor.setAttribute('visibility', 'visible');
-    const own = { from: time - step, to: time };
-    const when = form.counted ? describePart(own, counted) : writeSpan(own);
-    tell(tip, when, series, time, form.format ?? ((value) => exact(value, most - least)));
+    const when = form.describe?.(time) ?? describePart({ from: time - step, to: time }, counted);
+    tell(tip, when, series, time, (value) => formatExactly(value, most - least));
     const beside = mark > width / 2 ? mark - tip.offsetWidth - 12 : mark + 12;
     tip.style.left = `${Math.max(0, Math.min(width - tip.offsetWidth, beside))}px`;
   };
@@ -133,7 +149,7 @@ export function plot(series, form, narrow) {
  * @param {(value: number) => string} format
  */
 function tell(tip, when, series, time, format) {
-  const there = pointsAt(series, time).sort((a, b) => b.value - a.value);
+  const there = pointsAt(series, time).sort((a, b) => descending(a.value, b.value));
   const told = there
     .slice(0, TOLD_MAX)
     .map(({ colour, name, value }) => el('span', { class: colour }, `${format(value)}  ${name}`));
@@ -147,13 +163,31 @@ function pointsAt(series, time) {
   return series.filter((one) => one.points.has(time)).map((one) => ({ ...one, value: one.points.get(time) ?? 0 }));
 }
 
+/** @param {Series[]} series @param {number} time */
+function finiteAt(series, time) {
+  return pointsAt(series, time).filter(({ value }) => Number.isFinite(value));
+}
+
+/**
+ * Marks the values that have no place on an axis: an arrowhead for an infinite one, and a cross for NaN.
+ *
+ * @param {Series} one @param {Scale} x @param {number} bottom
+ */
+function offScale(one, x, bottom) {
+  const odd = [...one.points].filter(([, value]) => !Number.isFinite(value));
+  return odd.map(([time, value]) => {
+    const shape = Number.isNaN(value) ? '3l6 6m0-6l-6 6' : value > 0 ? '9l3-7l3 7z' : `${bottom - 9}l3 7l3-7z`;
+    return svg('path', { class: `off-scale ${one.colour}`, d: `M${(x(time) - 3).toFixed(1)} ${shape}` });
+  });
+}
+
 /**
  * Draws a line with gaps for missing values.
  *
  * @param {Series} one @param {Scale} x @param {Scale} y @param {number} step
  */
 function curve(one, x, y, step) {
-  const points = [...one.points];
+  const points = [...one.points].filter(([, value]) => Number.isFinite(value));
   const alone = [];
   let [d, last] = ['', -Infinity];
   for (const [at, [time, value]] of points.entries()) {
@@ -174,7 +208,7 @@ function curve(one, x, y, step) {
  * @param {Series[]} series @param {number} time @param {Form} form @param {Scale} x @param {Scale} y
  */
 function bars(series, time, { span, step, isCount, counted }, x, y) {
-  const there = pointsAt(series, time).filter(({ value }) => value);
+  const there = finiteAt(series, time).filter(({ value }) => value);
   if (!isCount) there.sort((a, b) => Math.abs(b.value) - Math.abs(a.value));
   const left = x(Math.max(span.from, time - step));
   const share = counted ? shareWithin({ from: time - step, to: time }, counted) : 1;

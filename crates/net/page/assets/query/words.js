@@ -5,7 +5,7 @@ import { ALL_STREAMS, findsLines, parts, tokens, unquote } from '../base/logql.j
 
 /** The start of a selector, or of an unfinished metric query. Their mistakes are for the server to explain. */
 const SELECTOR = /^[\s(]*\{(?!\s*(?:["\d]|'\w*'?\s*:|\w*\s*:(?!\s*")))|\(\s*\{\s*\w+\s*[=!]|vector\(/;
-const RANGE = /^[\s(]*(\w+_over_time|(bytes_)?rate)\s*\(/;
+const RANGE = /^[\s(]*(\w+_over_time|(bytes_)?rate|approx_count_distinct)\s*\(/;
 /** SQL has some of the same functions, but a star or a column as their argument. */
 const FUNCTION = /^[\s(]*(sum|avg|min|max|count|topk|bottomk)\s*((by|without)\s*\(|\((?!\s*(\*|[A-Za-z_]\w*[).*])))/;
 

@@ -11,11 +11,14 @@ import { isBound, namesIn } from '../query/fields.js';
 import { writeSpan } from '../time/time.js';
 
 /** @typedef {import('../api/lines.js').Line} Line */
-/** @typedef {import('../query/refine.js').Field & { values?: number }} Field */
+/** @typedef {import('../query/refine.js').Field & { values?: number, about?: string }} Field */
 /** @typedef {{ query: string, span: import('../time/time.js').Span, signal: AbortSignal, actions: import('../query/refine.js').Actions }} Search */
 
 /** Number of values that a field shows. */
 const VALUES_MAX = 5;
+
+/** The server estimates the number of a field's values from this number on. */
+const ESTIMATED_FROM = 1024;
 
 /** The fields of a slow search are detected within this time of its first line. */
 const NEAR_MS = 3600e3;
@@ -95,7 +98,7 @@ async function fieldsIn({ query, span, signal }) {
     .map(async ({ label: name, cardinality: values }) => {
       // Such a name is a further place of a stored field, unless a stage has created the label.
       const found = name.endsWith('_extracted') ? await resolveField(text, { name }, undefined, signal) : null;
-      return { name: found?.field ?? name, values };
+      return { name: found?.field ?? name, values, about: values >= ESTIMATED_FROM ? '≈' : isSample ? '≥' : '' };
     });
   // The values of several places overlap, so their number is unknown.
   const byName = Map.groupBy(await Promise.all(naming), ({ name }) => name);
@@ -104,9 +107,9 @@ async function fieldsIn({ query, span, signal }) {
 
 /** @param {Field} field @param {Search} search @param {boolean} open */
 function entry(field, search, open) {
-  const { name, values } = field;
+  const { name, values, about } = field;
   const body = el('div', null, el('small', null, 'Counting …'));
-  const number = values !== undefined && el('small', null, `${short(values)} value${values === 1 ? '' : 's'}`);
+  const number = values !== undefined && el('small', null, `${about}${short(values)} value${values === 1 ? '' : 's'}`);
   const summary = el('summary', { title: name, onclick: () => chosen.set(name, !details.open) }, number, name);
   const uses = el(
     'div',
