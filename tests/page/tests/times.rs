@@ -4,11 +4,11 @@ use anyhow::Result;
 use serde_json::{Value, json};
 use skald_page_tests::{Browser, Key, Skald};
 
-pub const MINUTE_MS: i64 = 60_000;
-pub const HOUR_MS: i64 = 60 * MINUTE_MS;
+pub(crate) const MINUTE_MS: i64 = 60_000;
+pub(crate) const HOUR_MS: i64 = 60 * MINUTE_MS;
 
 /// The page's time, 2025-03-05 12:00:17.500 UTC. No line is later.
-pub const NOW_MS: i64 = 1_741_176_017_500;
+pub(crate) const NOW_MS: i64 = 1_741_176_017_500;
 
 /// Stops the clock. Requests that match `window.broken` fail, and those that match `window.slow` are never answered.
 const SCRIPT: &str = "Date.now = () => NOW_MS;
@@ -20,13 +20,13 @@ const SCRIPT: &str = "Date.now = () => NOW_MS;
     };
     window.texts = (css) => [...document.querySelectorAll(css)].map((e) => e.innerText ?? e.textContent);";
 
-pub struct Site {
+pub(crate) struct Site {
     server: Skald,
-    pub browser: Browser,
+    pub(crate) browser: Browser,
 }
 
 impl Site {
-    pub async fn start() -> Result<Self> {
+    pub(crate) async fn start() -> Result<Self> {
         let (server, browser) = (Skald::start(&[]).await?, Browser::start(1440, 900).await?);
         let source = SCRIPT.replace("NOW_MS", &NOW_MS.to_string());
         browser.devtools("Page.addScriptToEvaluateOnNewDocument", json!({"source": source})).await?;
@@ -35,7 +35,7 @@ impl Site {
     }
 
     /// Pushes a line for each age in milliseconds. `#` stands for the number of the line.
-    pub async fn push(
+    pub(crate) async fn push(
         &self,
         app: &str,
         ages: impl IntoIterator<Item = i64>,
@@ -48,18 +48,18 @@ impl Site {
         self.server.push_values(app, &Vec::from_iter(ages.into_iter().enumerate().map(line))).await
     }
 
-    pub async fn open(&self, query: &str, parameters: &str) -> Result<()> {
+    pub(crate) async fn open(&self, query: &str, parameters: &str) -> Result<()> {
         let query: String = query.bytes().map(|byte| format!("%{byte:02x}")).collect();
         self.browser.open(&format!("{}/?query={query}&{parameters}", self.server.url())).await
     }
 
     /// Waits until the elements have exactly these texts.
-    pub async fn has(&self, css: &str, texts: &[&str]) -> Result<()> {
+    pub(crate) async fn has(&self, css: &str, texts: &[&str]) -> Result<()> {
         let expression = format!("JSON.stringify(texts({})) === JSON.stringify({})", json!(css), json!(texts));
         self.browser.until(&expression).await.map(drop)
     }
 
-    pub async fn holds(&self, expression: &str) -> Result<()> {
+    pub(crate) async fn holds(&self, expression: &str) -> Result<()> {
         self.browser.until(expression).await.map(drop)
     }
 
