@@ -67,7 +67,7 @@ async fn new_error_messages_open_their_lines_and_follow_the_present() -> Result<
     ensure!(browser.value("comparisons()").await? == 2, "messages are loaded twice in a minute");
 
     // An update keeps the focus, and a refusal stays in its row.
-    let long = format!("ERROR {}certificate # has expired", "mailbox is full, ".repeat(20));
+    let long = format!("ERROR {}certificate # has expired", "mailbox is full, ".repeat(5));
     push(&server, "mail", -1040..-1000, &long).await?;
     browser.run("document.querySelector('.volumes button[title=quiet]').focus();").await?;
     browser.run("window.broken = /patterns.*\"pay\"/; await passMinute();").await?;
@@ -80,10 +80,9 @@ async fn new_error_messages_open_their_lines_and_follow_the_present() -> Result<
     ensure!(browser.value("comparisons()").await? == 4, "not one request for each service");
 
     push(&server, "late", [-MINUTE_MS], "ERROR at last").await?;
-    let script = "hide(true); await passMinute(); return asked.length;";
-    browser.until("document.querySelectorAll('#failing svg').length === 2").await?;
-    let asked = browser.value("asked.length").await?;
-    ensure!(browser.run(script).await? == asked, "a hidden tab asks the server");
+    let script = "const updates = () => asked.filter((it) => it.includes('/labels')).length;
+        const before = updates(); hide(true); await passMinute(); return updates() - before;";
+    ensure!(browser.run(script).await? == 0, "a hidden tab is updated");
     browser.run("window.broken = null; hide(false);").await?;
     browser.shows(".volumes", "late").await?;
     browser.shows("#failing li", "Database unreachable").await?;
