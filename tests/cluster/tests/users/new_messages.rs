@@ -70,7 +70,7 @@ impl Numbers {
 type Times = [String; 3];
 
 async fn compared(caller: &Caller, query: &str, [baseline, start, end]: &Times) -> Result<Value> {
-    let params = [("query", query), ("baseline_start", baseline), ("start", start), ("end", end)];
+    let params = [("query", query), ("baseline_start", baseline), ("start", start), ("end", end), ("step", "60")];
     let (status, text) = caller.get("/loki/api/v1/patterns", &params).await?;
     ensure!(status == 200, "{query}: {text}");
     Ok(serde_json::from_str(&text)?)
@@ -95,7 +95,7 @@ async fn matched(caller: &Caller, query: &str, row: &Value, start: &str, end: &s
 #[tokio::test(flavor = "multi_thread")]
 async fn planted_messages_are_new_before_and_after_a_flush() -> Result<()> {
     let users = vec![user("bob", &["shop"], &["query"], &json!({"*": "{env=`same`}"}))];
-    let skald = Skald::start(users, &[]).await?;
+    let skald = Skald::start(users, &["-querier.multi_tenant_wildcard_enabled=true"]).await?;
     let (admin, bob) = (skald.as_user("admin", "shop"), skald.as_user("bob", "shop"));
     let seed = std::env::var("SKALD_TEST_SEED").map_or(Ok(1), |seed| seed.parse())?;
     let (mut numbers, first_ns) = (Numbers(seed), (now() / SECOND_NS - 5 * 3600) * SECOND_NS);
