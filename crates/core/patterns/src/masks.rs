@@ -3,15 +3,16 @@
 //! A line and its [skeleton](crate::Skeletons) have the same masked form, so nothing that is derived from it depends on how
 //! lines are stored. And no pattern gets a number that happens to be constant in one range, which would make it new.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, ops::Range};
 
 use rapidhash::fast::RandomState;
+use skald_model::masks;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::{
     Example, Line, dates,
     examples::LEVEL_CHARS_MAX,
-    tokens::{Kind, Token, first_token},
+    tokens::{Kind, Token, first_token, is_in_word},
 };
 
 /// Stands for a value. It has so many digits that it is always a gap.
@@ -70,25 +71,56 @@ pub(crate) fn all_tokens(mut rest: &[u8]) -> impl Iterator<Item = Token<'_>> {
 
 fn mask(line: &[u8], out: &mut Vec<u8>) {
     out.clear();
-    // The start of the last values that have only separators between them, and whether one is a time of day.
-    let mut run = None;
-    for token in all_tokens(line) {
-        if !is_value(&token) {
-            run = run.filter(|_| token.kind == Kind::Space || matches!(token.text, b"/" | b"," | b":" | b"+"));
-            out.extend_from_slice(token.text);
-            continue;
-        }
+    // The end of the last value. And the start in `out` of the values that have only separators between them, and whether
+    // one of these is a time of day.
+    let (mut done, mut run) = (0, None);
+    each_value(line, |value| {
+        let (between, text) = (&line[done..value.start], &line[value.clone()]);
+        done = value.end;
+        out.extend_from_slice(between);
+        run = run.filter(|_| between.iter().all(|byte| byte.is_ascii_whitespace() || b"/,:+".contains(byte)));
+        let follows_colon = run.is_some() && between == b":";
         let (start, has_time) = run.get_or_insert((out.len(), false));
-        *has_time = *has_time || token.text.iter().filter(|&&byte| byte == b':').count() >= 2;
+        *has_time = *has_time || text.iter().filter(|&&byte| byte == b':').count() >= 2;
         if *has_time {
             // A skeleton has one value for a date with its time.
             out.truncate(*start);
-        } else if out[*start..].ends_with(b"0:") {
+        } else if follows_colon {
             // A colon joins two tokens only if the second begins with a digit, which is chance in an identifier.
             out.truncate(out.len() - MASK.len() - 1);
         }
         out.extend_from_slice(MASK);
-    }
+    });
+    out.extend_from_slice(&line[done..]);
+}
+
+/// Calls `visit` with the position of each value. A comparison spends most of its time here, so only the words with a
+/// telling byte become tokens.
+fn each_value(line: &[u8], mut visit: impl FnMut(Range<usize>)) {
+    let mut at = 0usize;
+    masks::for_each_block(line, 0, |offset, block| {
+        let hex = masks::mask(block, |byte| byte.wrapping_sub(b'a') < 6);
+        let is_telling = |byte: u8| byte.is_ascii_digit() | byte.is_ascii_uppercase() | (byte == 0x1b) | (byte >= 0x80);
+        // At least half of the letters of an identifier lie in one block.
+        let telling = masks::mask(block, is_telling) | (hex & hex >> 1 & hex >> 2 & hex >> 3);
+        loop {
+            let left = telling & u64::MAX.unbounded_shl(at.saturating_sub(offset) as u32);
+            if left == 0 {
+                return;
+            }
+            let found = offset + left.trailing_zeros() as usize;
+            at = found - line[at..found].iter().rev().take_while(|&&byte| is_in_word(byte)).count();
+            for token in all_tokens(&line[at..]) {
+                at += token.text.len();
+                if is_value(&token) {
+                    visit(at - token.text.len()..at);
+                }
+                if at > found {
+                    break;
+                }
+            }
+        }
+    });
 }
 
 fn is_value(token: &Token<'_>) -> bool {
@@ -103,7 +135,20 @@ fn is_value(token: &Token<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+
+        #[test]
+        fn no_value_is_passed_over(line in r"([a-h]{1,9}|[a-f]{8}|[0-9 :._A-G-]|Mon|é|件|\x1b\[[0-9;]m){0,60}") {
+            let (line, mut found) = (line.as_bytes(), Vec::new());
+            each_value(line, |value| found.push(&line[value]));
+            prop_assert_eq!(found, Vec::from_iter(all_tokens(line).filter(is_value).map(|token| token.text)));
+        }
+    }
 
     #[test]
     fn a_line_and_its_skeleton_have_one_masked_form() {

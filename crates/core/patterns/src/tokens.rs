@@ -72,9 +72,19 @@ pub(crate) fn first_token(text: &[u8]) -> Option<Token<'_>> {
     })
 }
 
-pub(crate) fn is_in_word(byte: u8) -> bool {
+pub(crate) const fn is_in_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'.' | 0x80..)
 }
+
+/// A table, because tests of a byte's class are mispredicted in identifiers.
+static IS_IN_ASCII_WORD: [bool; 256] = {
+    let (mut table, mut byte) = ([false; 256], 0);
+    while byte < 0x80 {
+        table[byte] = is_in_word(byte as u8);
+        byte += 1;
+    }
+    table
+};
 
 /// Returns the word at the start of `text`.
 fn word(text: &[u8]) -> Token<'_> {
@@ -82,6 +92,10 @@ fn word(text: &[u8]) -> Token<'_> {
     let is_wide = text[0] >= 0xe0;
     let (mut len, mut digits) = (0, 0);
     while let Some(&byte) = text.get(len) {
+        if !is_wide && IS_IN_ASCII_WORD[usize::from(byte)] {
+            (len, digits) = (len + 1, digits + usize::from(byte.is_ascii_digit()));
+            continue;
+        }
         let is_within_character = byte & 0xc0 == 0x80;
         // Times and ports: 10:20:30, 10.0.0.1:80.
         let joins =
@@ -90,7 +104,6 @@ fn word(text: &[u8]) -> Token<'_> {
             break;
         }
         len += 1;
-        digits += usize::from(byte.is_ascii_digit());
     }
     let text = &text[..len];
     // A pattern is text, so it cannot hold bytes that are no UTF-8.

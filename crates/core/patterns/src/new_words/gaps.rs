@@ -74,8 +74,10 @@ impl Gaps {
     /// Returns the words of `line` that lie in a gap of `pattern`, wholly or in part.
     pub(super) fn words(&self, pattern: usize, line: &[u8]) -> Vec<Word> {
         let (mut words, mut tokens, mut at) = (Vec::<Word>::new(), all_tokens(line).peekable(), 0);
+        let mut form = Vec::with_capacity(line.len());
         for (number, gap) in self.spans(pattern, line).into_iter().enumerate() {
-            let (first, mut form) = (words.len(), Vec::new());
+            let first = words.len();
+            form.clear();
             while let Some(token) = tokens.next_if(|_| at < gap.end) {
                 let span = at..at + token.text.len();
                 at = span.end;
