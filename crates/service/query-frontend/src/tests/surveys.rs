@@ -98,10 +98,10 @@ async fn patterns_of_all_days_are_counted_by_queriers() {
 
 #[tokio::test]
 async fn the_comparison_of_a_sample_is_uncertain() {
-    let baseline = format!("&baseline_start={}", MIDNIGHT - 5 * DAY);
+    let baseline = format!("&baseline_start={}", MIDNIGHT - 6 * DAY);
     for is_sampled in [false, true] {
         let body = of_three_days(&world(is_sampled, 1 << 20), "patterns", &baseline).await;
-        assert_eq!((&body["data"][0]["baseline"], &body["data"][0]["new"]), (&json!(4), &json!(false)));
+        assert_eq!((&body["data"][0]["baseline"], &body["data"][0]["new"]), (&json!(6), &json!(false)));
         assert_eq!(body["uncertain"].as_str().is_some_and(|text| text.starts_with("Only a sample")), is_sampled);
     }
 }
