@@ -109,7 +109,8 @@ async fn tools_answer_briefly_within_the_rights_of_the_user() -> Result<()> {
         ensure!(result["isError"] == fails && text.contains(expect), "{name} {arguments}: {text}");
         ensure!(!text.contains("secret"), "{name} shows a hidden stream: {text}");
     }
-    let logged = ["msg=audit", "user=bot", "path=/mcp", "tool=patterns", "call=patterns start=", "call=query start="];
+    let logged =
+        ["msg=audit", "user=bot", "path=/mcp", "tool=patterns", "call=patterns start=", "call=query_range start="];
     until("the calls are logged", async || {
         Ok(skald.log().lines().any(|line| logged.iter().all(|part| line.contains(part))))
     })
