@@ -26,7 +26,7 @@ that another one switches off. `/config` shows the settings of a running process
 [Loki's keys](loki-keys.md) covers the keys that are not listed here.
 
 Dots in a key stand for nested blocks. Write sizes as `64MB` or `1GB` (powers of 1024), and durations as `30s`, `5m`,
-`24h` or `7d`. [Concepts](concepts.md#glossary) explains the words.
+`24h` or `7d`. The [glossary](decisions/glossary.md) explains the words.
 
 `-config.expand-env` replaces variables before the file is parsed, so a variable can hold a number or a list. Put a password's
 variable in single quotes, as in `password: '${PASSWORD}'`. Its value can then have any sign, but `''` stands for one apostrophe.
