@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use skald_logql::syntax::quote;
-use skald_model::DETECTED_LEVEL;
+use skald_model::{DETECTED_LEVEL, HyperLogLog};
 
 use crate::answer::{Answer, shorten};
 
@@ -64,7 +64,9 @@ pub(crate) fn fields(response: &Value, limit: usize) -> Answer {
             Some(_) if !name.is_ascii() => format!("needs | fields label={}", quote(name)),
             Some(parser) => format!("needs | {parser}"),
         };
-        shorten(&format!("{name}: {}, {} values, {source}", text(&field["type"]), field["cardinality"]))
+        let values = field["cardinality"].as_u64().unwrap_or(0);
+        let about = if values >= HyperLogLog::VALUES_MIN as u64 { "≈" } else { "" };
+        shorten(&format!("{name}: {}, {about}{values} values, {source}", text(&field["type"])))
     });
     Answer::of(fields.chain(items(&response["values"]).map(|value| shorten(text(value)))), limit)
 }
@@ -183,4 +185,19 @@ pub(crate) fn items(array: &Value) -> impl Iterator<Item = &Value> {
 
 pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn estimated_numbers_of_values_are_marked() {
+        for (values, expect) in [(1023, "1023"), (1024, "≈1024"), (5500, "≈5500")] {
+            let response = json!({"fields": [{"label": "n", "type": "int", "cardinality": values}]});
+            assert_eq!(fields(&response, 1).into_text(), format!("n: int, {expect} values, needs no parser"));
+        }
+    }
 }

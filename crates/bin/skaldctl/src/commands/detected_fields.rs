@@ -3,6 +3,7 @@
 use anstyle::Style;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use skald_model::HyperLogLog;
 
 use crate::{
     cli::DetectedFieldsArgs,
@@ -81,7 +82,8 @@ fn logcli_line(field: &Field) -> String {
 fn render_table(fields: &[Field], heading: Style) -> String {
     let row = |field: &Field| -> Vec<Cell> {
         let parsers = field.parsers.as_ref().map_or_else(|| "metadata".to_owned(), |parsers| parsers.join(", "));
-        let cells = [field.label.clone(), field.kind.clone(), field.cardinality.to_string(), parsers];
+        let about = if field.cardinality >= HyperLogLog::VALUES_MIN as u64 { "≈" } else { "" };
+        let cells = [field.label.clone(), field.kind.clone(), format!("{about}{}", field.cardinality), parsers];
         cells.into_iter().map(|cell| (cell, Style::new())).collect()
     };
     let headings = [("Field", Align::Left), ("Type", Align::Left), ("Values", Align::Right), ("Found By", Align::Left)];

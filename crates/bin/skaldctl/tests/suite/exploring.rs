@@ -58,6 +58,13 @@ async fn responses_are_printed_in_each_mode() {
         (&["detected-fields", "{}", "-o", "raw"], fields, "pod\ntook\n", "", "/loki/api/v1/detected_fields?"),
         (&["detected-fields", "{}"], "{}", "Field  Type  Values  Found By\n", "", ""),
         (
+            &["detected-fields", "{}"],
+            r#"{"fields":[{"label":"a","type":"int","cardinality":1023},{"label":"b","type":"int","cardinality":1024}]}"#,
+            "Field  Type  Values  Found By\na      int     1023  metadata\nb      int    ≈1024  metadata\n",
+            "",
+            "",
+        ),
+        (
             &["detected-fields", "{}", "a/b"],
             r#"{"values":["y","x"],"limit":1000}"#,
             "x\ny\n",
