@@ -116,10 +116,34 @@ async fn a_ranking_for_each_step_says_so_and_has_no_old_last_value() -> Result<(
 
     // Without a ranking too, a series that has ended has no last value.
     site.open("max(count_over_time({app=`burst`}[$__auto]))", "view=table").await?;
-    site.has("#metric td", &["value", "–", "200", "200", "200"]).await?;
+    site.has("#metric td", &["value", "–", "200*", "200*", "200*"]).await?;
     site.open(&format!("topk(3, {counts})"), "").await?;
     site.has(".legend tr:last-child td:nth-child(-n + 2)", &["app=\"burst\"", "0"]).await?;
     site.has(".note", &[]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_summary_that_lacks_the_steps_without_lines_is_marked() -> Result<()> {
+    let site = Site::start().await?;
+    site.push("a", (0..HOUR_MS).step_by(30_000), "took=4", json!({})).await?;
+    site.push("burst", (0..9).map(|n| 25 * MINUTE_MS + n), "took=9", json!({})).await?;
+    for function in ["count_over_time", "rate", "bytes_over_time", "bytes_rate"] {
+        let lines = format!("{function}({{app=~`.+`}}[$__auto])");
+        let by_app = format!("sum by (app) ({lines})");
+        for query in [
+            format!("{by_app} / on () group_left sum({lines})"),
+            format!("{by_app} > 0"),
+            format!("sort_desc(topk(2, {by_app}))"),
+        ] {
+            site.open(&query, "view=table").await?;
+            site.has("#metric td:first-child", &["app=\"a\"", "app=\"burst\""]).await?;
+            site.holds("texts('#metric td:nth-child(3)').map((mean) => mean.endsWith('*')).join() === 'false,true'")
+                .await?;
+        }
+    }
+    // A step without lines has no duration that could change the mean.
+    site.open("avg_over_time({app=~`.+`} | logfmt | unwrap took [$__auto]) by (app)", "view=table").await?;
+    site.has("#metric td:nth-child(3)", &["9", "4"]).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

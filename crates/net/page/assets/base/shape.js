@@ -152,6 +152,11 @@ export function countIn(query) {
   return isByNothing || !grouping ? 'single' : 'grouped';
 }
 
+/** Returns whether any part of `query` counts lines or bytes. @param {string} query */
+export function hasCounts(query) {
+  return nested(query).some(({ text }, at, all) => COUNTS.includes(text) && all[at + 1]?.text === '(');
+}
+
 /** Returns each `[…]` of a query, and the offset after it. `ms` is NaN for a variable. @param {string} query */
 export function windowsIn(query) {
   return nested(query).flatMap(({ text, start }) => {

@@ -2,6 +2,7 @@
 
 import { coloursOf } from '../base/colours.js';
 import { el } from '../base/dom.js';
+import { hasCounts } from '../base/shape.js';
 import { inUnit } from '../base/units.js';
 import { isEstimate, isRankedByStep } from './notes.js';
 import { descending, extent } from './plot.js';
@@ -33,8 +34,10 @@ const COLUMNS = /** @type {const} */ ([
 
 /** @param {Measured} measured @returns {Series[]} largest first */
 export function summarized(measured) {
-  const { query, series, span, step, isCount } = measured;
-  const steps = isRankedByStep(measured) ? Math.floor((span.to - span.from) / step) : 0;
+  const { query, series, span, step } = measured;
+  // LogQL has no count of 0, so a share of errors lacks the very steps in which it is lowest.
+  const lacksZeros = hasCounts(query);
+  const steps = lacksZeros || isRankedByStep(measured) ? Math.floor((span.to - span.from) / step) : 0;
   const all = series.map(({ name, points }) => {
     const numbers = [...points.values()].filter((value) => !Number.isNaN(value));
     const finite = numbers.filter(Number.isFinite);
@@ -42,8 +45,8 @@ export function summarized(measured) {
     const [low, high] = extent(finite);
     const sum = finite.reduce((sum, value) => sum + value, 0);
     const mean = sum / finite.length;
-    // A short burst has a high mean in the few steps in which it ranks.
-    const weight = isCount ? sum : most === Infinity ? most : mean;
+    // A short burst has a high mean in the few steps that it has.
+    const weight = most === Infinity ? most : lacksZeros ? sum : mean;
     const isPartial = finite.length < Math.max(steps, points.size);
     const last = points.get(Math.round(span.to));
     return { name, points, last, mean, least, most, spread: high - low, weight, isPartial };
