@@ -72,16 +72,20 @@ pub(crate) fn all_tokens(mut rest: &[u8]) -> impl Iterator<Item = Token<'_>> {
 fn mask(line: &[u8], out: &mut Vec<u8>) {
     out.clear();
     // The end of the last value. And the start in `out` of the values that have only separators between them, and whether
-    // one of these is a time of day.
+    // one of these is a time of day or an address.
     let (mut done, mut run) = (0, None);
+    // The colons in and between the last values that only colons join. A time has two, and so has an IPv6 or MAC address.
+    let mut colons = 0;
     each_value(line, |value| {
         let (between, text) = (&line[done..value.start], &line[value.clone()]);
         done = value.end;
         out.extend_from_slice(between);
         run = run.filter(|_| between.iter().all(|byte| byte.is_ascii_whitespace() || b"/,:+".contains(byte)));
-        let follows_colon = run.is_some() && between == b":";
+        let follows_colon = run.is_some() && matches!(between, b":" | b"::");
+        colons = if follows_colon { colons + between.len() } else { 0 };
+        colons += text.iter().filter(|&&byte| byte == b':').count();
         let (start, has_time) = run.get_or_insert((out.len(), false));
-        *has_time = *has_time || text.iter().filter(|&&byte| byte == b':').count() >= 2;
+        *has_time = *has_time || colons >= 2;
         if *has_time {
             // A skeleton has one value for a date with its time.
             out.truncate(*start);
@@ -101,8 +105,11 @@ fn each_value(line: &[u8], mut visit: impl FnMut(Range<usize>)) {
     masks::for_each_block(line, 0, |offset, block| {
         let hex = masks::mask(block, |byte| byte.wrapping_sub(b'a') < 6);
         let is_telling = |byte: u8| byte.is_ascii_digit() | byte.is_ascii_uppercase() | (byte == 0x1b) | (byte >= 0x80);
+        // The neighbours of a block's first and last byte may be colons too.
+        let colons = masks::mask(block, |byte| byte == b':');
+        let by_colon = colons << 1 | colons >> 1 | 1 | 1 << 63;
         // At least half of the letters of an identifier lie in one block.
-        let telling = masks::mask(block, is_telling) | (hex & hex >> 1 & hex >> 2 & hex >> 3);
+        let telling = masks::mask(block, is_telling) | (hex & hex >> 1 & hex >> 2 & hex >> 3) | (hex & by_colon);
         loop {
             let left = telling & u64::MAX.unbounded_shl(at.saturating_sub(offset) as u32);
             if left == 0 {
@@ -112,7 +119,7 @@ fn each_value(line: &[u8], mut visit: impl FnMut(Range<usize>)) {
             at = found - line[at..found].iter().rev().take_while(|&&byte| is_in_word(byte)).count();
             for token in all_tokens(&line[at..]) {
                 at += token.text.len();
-                if is_value(&token) {
+                if is_value(&token, line, at) {
                     visit(at - token.text.len()..at);
                 }
                 if at > found {
@@ -123,14 +130,49 @@ fn each_value(line: &[u8], mut visit: impl FnMut(Range<usize>)) {
     });
 }
 
-fn is_value(token: &Token<'_>) -> bool {
+/// Returns whether the `token` that ends at `end` of `line` is a value.
+fn is_value(token: &Token<'_>, line: &[u8], end: usize) -> bool {
     let Token { text, kind, varies } = *token;
     let is_identifier = || text.split(|byte| !byte.is_ascii_hexdigit()).any(|run| run.len() >= IDENTIFIER_LETTERS_MIN);
     match kind {
         Kind::Value => true,
-        Kind::Word => dates::is_word(text) || is_identifier() || varies && str::from_utf8(text).is_err(),
+        Kind::Word => {
+            dates::is_word(text)
+                || is_identifier()
+                || is_in_address(line, end - text.len()..end)
+                || varies && str::from_utf8(text).is_err()
+        }
         Kind::Space | Kind::Sign => false,
     }
+}
+
+/// Returns whether colons join the `word` of `line` to two more hexadecimal groups, as in an IPv6 or MAC address.
+fn is_in_address(line: &[u8], word: Range<usize>) -> bool {
+    let (before, text, after) = (&line[..word.start], &line[word.clone()], &line[word.end..]);
+    if !before.ends_with(b":") && !after.starts_with(b":") {
+        return false;
+    }
+    // A name or a full stop may be attached, as in `port-ab:cd:ef.`
+    let parts = || text.strip_suffix(b".").unwrap_or(text).split(|byte| matches!(byte, b'-' | b'_'));
+    let is_group = |part: &[u8]| (1..=4).contains(&part.len()) && part.iter().all(u8::is_ascii_hexdigit);
+    let left = if parts().next().is_some_and(is_group) { groups(before.iter().rev()) } else { 0 };
+    let right = if parts().next_back().is_some_and(is_group) { groups(after.iter()) } else { 0 };
+    left + right >= 2
+}
+
+/// Counts the first few hexadecimal groups of `bytes`. Each follows a colon, and may be empty. A dash may attach a name.
+fn groups<'a>(bytes: impl Iterator<Item = &'a u8>) -> usize {
+    let (mut count, mut has_dash) = (0usize, false);
+    for &byte in bytes {
+        match byte {
+            b':' if count < 2 => (count, has_dash) = (count + 1, false),
+            b'-' | b'_' => has_dash = true,
+            _ if byte.is_ascii_hexdigit() || byte == b'.' => {}
+            _ if is_in_word(byte) && !has_dash => return count.saturating_sub(1),
+            _ => break,
+        }
+    }
+    count
 }
 
 #[cfg(test)]
@@ -143,16 +185,36 @@ mod tests {
         #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
-        fn no_value_is_passed_over(line in r"([a-h]{1,9}|[a-f]{8}|[0-9 :._A-G-]|Mon|é|件|\x1b\[[0-9;]m){0,60}") {
+        fn no_value_is_passed_over(line in r"([a-h]{1,9}|[a-f]{8}|[a-f]{0,2}:|[0-9 :._A-G-]|Mon|é|件|\x1b\[[0-9;]m){0,60}") {
             let (line, mut found) = (line.as_bytes(), Vec::new());
             each_value(line, |value| found.push(&line[value]));
-            prop_assert_eq!(found, Vec::from_iter(all_tokens(line).filter(is_value).map(|token| token.text)));
+            let mut end = 0;
+            let values = all_tokens(line).filter(|token| {
+                end += token.text.len();
+                is_value(token, line, end)
+            });
+            prop_assert_eq!(found, Vec::from_iter(values.map(|token| token.text)));
+        }
+
+        #[test]
+        fn an_address_is_one_value(
+            start in "[ x]{0,70} ",
+            address in "([0-9a-f]{2}:){5}[a-f]{2}|([A-F1]{2}:){5}[A-F1]{2}|([a-f1]{1,4}:){7}[a-f1]{1,4}|([a-f1]{1,4}:){1,3}(:[a-f1]{1,4}){1,3}",
+        ) {
+            for (form, expect) in [("for % expired", "for # expired"), ("7 % 8", "#"), ("mac:%: x", "mac:#: x"), ("port-%.", "#"), ("[%]:80", "[#]:#")] {
+                let mut masked = Vec::new();
+                mask((start.clone() + &form.replace('%', &address)).as_bytes(), &mut masked);
+                prop_assert_eq!(str::from_utf8(&masked).unwrap().replace("0000", "#"), start.clone() + expect);
+            }
         }
     }
 
     #[test]
     fn a_line_and_its_skeleton_have_one_masked_form() {
-        let table: [(&[u8], &str, &str); 8] = [
+        let table: [(&[u8], &str, &str); 11] = [
+            (b"for 1a:cc:ce:07:af:12 expired", "for 1a:cc:ce:07:af:0000 expired", "for # expired"),
+            (b"peer fe80::abcd:17 reset", "peer fe80::abcd:0000 reset", "peer # reset"),
+            (b"Cache::add dead:5 io.cc:17:3", "Cache::add dead:0000 io.cc:0000:0000", "Cache::add dead:# io.cc:#"),
             (b"db1 took 5.2ms, 200 17", "db0000 took 0000ms, 200 0000", "# took #, # #"),
             (b"[10/Oct/2000:13:55:36 -0700] GET", "[00:00:00 -0700] GET", "[#] GET"),
             (b"2025-06-10 21:03:41,065 [main] 7", "00:00:00 [main] 7", "# [main] #"),

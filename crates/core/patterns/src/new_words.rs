@@ -6,6 +6,7 @@
 
 mod counter;
 mod gaps;
+mod names;
 mod split;
 #[cfg(test)]
 mod tests;
@@ -16,5 +17,5 @@ pub use split::{SPLIT_PATTERNS_MAX, Split, includes, split};
 /// A new word needs this many lines.
 const WORD_LINES_MIN: u64 = 10;
 
-/// More words than this in one place are names or free text.
-const PLACE_WORDS_MAX: usize = 32;
+/// More words than this in one place are names or free text, and a counter lists no further ones.
+const PLACE_WORDS_MAX: usize = 64;

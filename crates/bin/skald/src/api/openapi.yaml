@@ -601,7 +601,7 @@ paths:
         - {name: baseline_start, in: query, schema: {type: string}, description: "Start of a baseline, such as the range before. Its overlap with the range is left out. Lines with a word that is new to their pattern then get a pattern of their own."}
         - {name: baseline_end, in: query, schema: {type: string}, description: "End of the baseline. The default is `start`."}
         - {$ref: "#/components/parameters/noOptimizations"}
-      responses: {"200": {description: "`pattern`, `level` and `samples` for each pattern. With a baseline, also its lines in the `baseline`, `new` if there are none, and the new patterns whose lines it `includes`. The response then has `uncertain`, with the reason, if the baseline is empty or marks may be missing.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      responses: {"200": {description: "`pattern`, `level` and `samples` for each pattern. With a baseline, also its lines in the `baseline`, `new` if there are none, and the new patterns whose lines it `includes`. The response then has `uncertain`, with the reason, if the baseline is empty or marks may be wrong.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"}'}, status: 200}]
   /loki/api/v1/contrast:
     x-needs: query

@@ -2,7 +2,7 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeSet, HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
 };
 
 use rapidhash::fast::RandomState;
@@ -19,6 +19,9 @@ const WORDS_MAX: usize = 1 << 16;
 const WORD_EXAMPLES_MAX: usize = 32;
 const EXAMPLE_BYTES_MAX: usize = 4 << 20;
 
+/// Stands for the words that a place has no room for.
+const UNLISTED: u64 = 0;
+
 /// The number of lines that have a word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WordCount {
@@ -34,25 +37,26 @@ pub struct WordCount {
 #[derive(Debug, Default)]
 pub struct Vocabulary {
     pub(super) words: HashMap<u64, u64, RandomState>,
-    /// The first words of each place, with their lines.
-    pub(super) places: HashMap<u64, Vec<(u64, u64)>, RandomState>,
+    /// The lines of the words of each place.
+    pub(super) places: HashMap<u64, BTreeMap<u64, u64>, RandomState>,
 }
 
 impl Vocabulary {
-    /// Adds a count. Returns false if its place has too many other words.
-    pub fn add(&mut self, WordCount { word, place, lines }: WordCount) -> bool {
-        if place == 0 {
-            *self.words.entry(word).or_default() += lines;
-            return true;
+    /// Adds a count.
+    pub fn add(&mut self, WordCount { word, place, lines }: WordCount) {
+        match place {
+            0 => *self.words.entry(word).or_default() += lines,
+            _ => *self.places.entry(place).or_default().entry(word).or_default() += lines,
         }
+    }
+
+    /// Adds the count of a word in a place. Returns false if the place has too many other words. Frequent lines come first,
+    /// and equally frequent ones in the order of their hashes, so a word that fills much of its place finds room.
+    fn add_if_room(&mut self, WordCount { word, place, lines }: WordCount) -> bool {
         let words = self.places.entry(place).or_default();
-        let has_room = words.len() <= PLACE_WORDS_MAX;
-        match words.iter_mut().find(|(other, _)| *other == word) {
-            Some((_, sum)) => *sum += lines,
-            None if has_room => words.push((word, lines)),
-            None => return false,
-        }
-        true
+        let has_room = words.len() <= PLACE_WORDS_MAX || words.contains_key(&word);
+        *words.entry(if has_room { word } else { UNLISTED }).or_default() += lines;
+        has_room
     }
 
     /// Returns the hashes of the `limit` most frequent words. There are none only if there are no lines.
@@ -118,7 +122,7 @@ impl WordCounter {
                 let size = vocabulary.words.len();
                 let is_listed = size < WORDS_MAX || vocabulary.words.contains_key(&word.hash);
                 let has_place = vocabulary.places.len() < WORDS_MAX || vocabulary.places.contains_key(&word.place);
-                if !has_place || vocabulary.add(WordCount { word: word.hash, place: word.place, lines }) {
+                if !has_place || vocabulary.add_if_room(WordCount { word: word.hash, place: word.place, lines }) {
                     self.is_partial |= !is_listed;
                     counted.extend(is_listed.then_some(word.hash));
                 } else if size < WORDS_MAX / 2 {
@@ -145,7 +149,7 @@ impl WordCounter {
         // The fullest places come first, since they show which words are names.
         let mut places = Vec::from_iter(places);
         places.sort_unstable_by_key(|(place, words)| (Reverse(words.len()), *place));
-        let placed = |(place, words): (u64, Vec<_>)| {
+        let placed = |(place, words): (u64, BTreeMap<_, _>)| {
             words.into_iter().map(move |(word, lines)| WordCount { word, place, lines })
         };
         counts.extend(places.into_iter().flat_map(placed).take(WORDS_MAX));

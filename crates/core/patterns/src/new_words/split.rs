@@ -8,8 +8,8 @@ use std::{
 
 use skald_logql::PatternFilter;
 
-use super::{PLACE_WORDS_MAX, Vocabulary, WORD_LINES_MIN, gaps::Gaps};
-use crate::{Line, masks::all_tokens, template::is_identifier, tokens::Kind, wording::ALTERNATIVES_MAX};
+use super::{Vocabulary, WORD_LINES_MIN, gaps::Gaps, names::Names};
+use crate::{Line, masks::all_tokens, template::is_identifier, tokens::Kind};
 
 /// Maximum number of patterns that are split off: in all, from one old pattern, and for one word.
 pub const SPLIT_PATTERNS_MAX: usize = 60;
@@ -47,7 +47,8 @@ pub fn split<E>(
     mut check_cancelled: impl FnMut() -> Result<(), E>,
 ) -> Result<Split, E> {
     let Ok(gaps) = Gaps::new(patterns) else { return Ok(Split::default()) };
-    let (names, lines) = without_names(range, baseline);
+    let names = Names::new(range, baseline);
+    let lines = names.other_lines();
     let is_known = |word: u64| baseline.words.contains_key(&word);
     let new_lines = |word: u64| lines.get(&word).copied().filter(|_| !is_known(word)).unwrap_or(0);
     let mut words = HashMap::<u64, NewWord<'_>>::new();
@@ -57,7 +58,7 @@ pub fn split<E>(
             let mut found = gaps.words(pattern, line.text);
             let mut seen = HashSet::new();
             found.retain(|it| {
-                new_lines(it.hash) >= WORD_LINES_MIN && !names.contains(&it.place) && seen.insert(it.hash)
+                new_lines(it.hash) >= WORD_LINES_MIN && !names.contains(it.place, it.hash) && seen.insert(it.hash)
             });
             for word in found {
                 words
@@ -96,27 +97,6 @@ pub fn split<E>(
         }
     }
     Ok(split)
-}
-
-/// Returns the places that hold names, and the lines that each word of the `range` has in other places.
-///
-/// A place holds names if it has very many words, or if it had several and several have come or gone. A fixed set of
-/// states or reasons does neither.
-fn without_names(range: &Vocabulary, baseline: &Vocabulary) -> (HashSet<u64>, HashMap<u64, u64>) {
-    let (mut names, mut lines) =
-        (HashSet::new(), HashMap::from_iter(range.words.iter().map(|(&word, &lines)| (word, lines))));
-    for (place, words) in &range.places {
-        let old = baseline.places.get(place).map_or(&[][..], Vec::as_slice);
-        let stayed = words.iter().filter(|(word, _)| old.iter().any(|(other, _)| other == word)).count();
-        let all = words.len() + old.len() - stayed;
-        if all > PLACE_WORDS_MAX || old.len().min(all - stayed) > ALTERNATIVES_MAX {
-            names.insert(*place);
-            for (word, as_name) in words {
-                lines.entry(*word).and_modify(|lines: &mut u64| *lines = lines.saturating_sub(*as_name));
-            }
-        }
-    }
-    (names, lines)
 }
 
 /// Returns `pattern` with the new word of the first of its `examples`. It also gets the words near it that it `may_keep`,

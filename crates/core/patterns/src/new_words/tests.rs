@@ -1,17 +1,20 @@
 use super::*;
 use crate::{Examples, Line, MaskedLines, tests::never_cancelled};
 
-/// Returns the patterns that are split off `pattern`, and whether there were more.
+/// Returns the patterns that are split off `pattern`, and whether there were more. An empty line ends a task.
 fn split_off(pattern: &str, baseline: &[String], range: &[String]) -> (Vec<String>, bool) {
     let patterns = [pattern.to_owned()];
     let count = |lines: &[String], known: &[u64]| {
-        let (mut masked, mut vocabulary) = (MaskedLines::default(), Vocabulary::default());
-        lines.iter().for_each(|line| masked.add(Line::new(line.as_bytes(), ""), 1.0));
-        let mut counter = WordCounter::new(&patterns, known).unwrap();
-        counter.add(&masked.take());
-        let (counts, examples, is_partial) = counter.finish();
-        assert!(!is_partial);
-        counts.into_iter().for_each(|count| _ = vocabulary.add(count));
+        let (mut vocabulary, mut examples) = (Vocabulary::default(), Vec::new());
+        for lines in lines.split(String::is_empty) {
+            let (mut masked, mut counter) = (MaskedLines::default(), WordCounter::new(&patterns, known).unwrap());
+            lines.iter().for_each(|line| masked.add(Line::new(line.as_bytes(), ""), 1.0));
+            counter.add(&masked.take());
+            let (counts, more, is_partial) = counter.finish();
+            assert!(!is_partial);
+            counts.into_iter().for_each(|count| vocabulary.add(count));
+            examples.extend(more);
+        }
         (vocabulary, examples)
     };
     let (old, _) = count(baseline, &[]);
@@ -73,6 +76,40 @@ fn values_get_no_pattern() {
     for (baseline, range) in table {
         assert_eq!(split_off("by <_>", &baseline, &range).0, [""; 0], "{}", range[0]);
     }
+}
+
+/// Returns `count` lines for each of the names with these `numbers`.
+fn failures(numbers: std::ops::Range<usize>, count: usize) -> Vec<String> {
+    numbers.flat_map(|n| vec![format!("failed: {}", name(n)); count]).collect()
+}
+
+#[test]
+fn rare_words_hide_no_new_member_of_a_stable_set() {
+    for (steady, rare) in [5, 7, 31, 32, 40, 50].into_iter().flat_map(|steady| [0, 3, 4, 12].map(|rare| (steady, rare)))
+    {
+        for count in [10.max(3 * rare), 40 * steady] {
+            let baseline = [failures(0..steady, 40), failures(100..100 + rare, 1)].concat();
+            let range = [failures(0..steady, 20), lines(&["failed: OutOfMemory", "failed: timeout"], count)].concat();
+            let (mut patterns, _) = split_off("failed: <_>", &baseline, &range);
+            patterns.sort();
+            assert_eq!(patterns, ["failed: OutOfMemory", "failed: timeout"], "{steady} {rare} {count}");
+        }
+    }
+}
+
+#[test]
+fn a_word_that_fills_much_of_its_place_is_no_name() {
+    for (names, first) in [8, 32, 64, 65, 500].into_iter().flat_map(|names| [(names, 0), (names, 1000)]) {
+        for end_of_task in [vec![], vec![String::new()]] {
+            let new = lines(&["failed: OutOfMemory"], 10 * names);
+            let range = [failures(first..first + names, 10), end_of_task, new].concat();
+            let (patterns, _) = split_off("failed: <_>", &failures(0..names, 20), &range);
+            assert_eq!(patterns, ["failed: OutOfMemory"], "{names} {first}");
+        }
+    }
+    // The lines of the names that are not listed belong to the place too.
+    let range = [failures(0..2000, 1), failures(2000..2001, 100)].concat();
+    assert_eq!(split_off("failed: <_>", &failures(0..2000, 1), &range).0, [""; 0]);
 }
 
 #[test]

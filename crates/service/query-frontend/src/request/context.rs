@@ -27,7 +27,7 @@ pub(crate) enum Purpose {
     Result,
 }
 
-/// A receiver of the states from which tasks were computed. The results cache implements it.
+/// A receiver of the states from which tasks were computed.
 pub(crate) trait ReadStateSink: Send {
     /// Adds the state that one task has reported, if any.
     fn add(&mut self, tenant: &TenantId, purpose: Purpose, state: Option<&pb::Basis>);

@@ -15,32 +15,35 @@ const MIDNIGHT: i64 = NOW / DAY * DAY;
 fn world(sampled: bool, stored_bytes: u64) -> World {
     World::new(Limits::default(), move |task| {
         let Task::Survey(task) = task else { return jobs(100, 50_000)(task) };
-        let (day, mut outcome) =
-            ((MIDNIGHT - task.from_ns) / DAY, pb::SurveyOutcome { sampled, stored_bytes, ..Default::default() });
-        match task.question.as_ref().unwrap() {
-            Question::Fields(requested) => outcome.fields.push(pb::DetectedField {
-                name: "took".into(),
-                kind: if day == 3 { 2 } else { 1 },
-                parsers: vec!["logfmt".into()],
-                least_hashes: vec![0, day as u64],
-                values: requested.name.iter().map(|_| day.to_string()).collect(),
-                ..Default::default()
-            }),
-            Question::Words(_) => outcome.words.push(pb::WordCount { word: 1, place: 0, lines: 1 }),
-            Question::Examples(_) | Question::MaskedExamples(_) => outcome.examples.push(pb::ExampleLine {
-                line: format!("day {day} ends").into(),
-                level: "warn".into(),
-                priority: day as u64,
-                ..Default::default()
-            }),
-            Question::Counts(requested) => {
-                let counts = pb::PatternCounts { steps: vec![task.from_ns / requested.step_ns], lines: vec![2.0] };
-                outcome.counts = vec![counts; requested.patterns.len()];
-            }
-            Question::Values(_) => unreachable!("no test here asks for a contrast"),
-        }
-        Ok(Outcome::Survey(outcome))
+        Ok(Outcome::Survey(pb::SurveyOutcome { sampled, stored_bytes, ..outcome(task, 2.0) }))
     })
+}
+
+fn outcome(task: &pb::SurveyTask, lines: f64) -> pb::SurveyOutcome {
+    let (day, mut outcome) = ((MIDNIGHT - task.from_ns) / DAY, pb::SurveyOutcome::default());
+    match task.question.as_ref().unwrap() {
+        Question::Fields(requested) => outcome.fields.push(pb::DetectedField {
+            name: "took".into(),
+            kind: if day == 3 { 2 } else { 1 },
+            parsers: vec!["logfmt".into()],
+            least_hashes: vec![0, day as u64],
+            values: requested.name.iter().map(|_| day.to_string()).collect(),
+            ..Default::default()
+        }),
+        Question::Words(_) => outcome.words.push(pb::WordCount { word: 1, place: 0, lines: 1 }),
+        Question::Examples(_) | Question::MaskedExamples(_) => outcome.examples.push(pb::ExampleLine {
+            line: format!("day {day} ends").into(),
+            level: "warn".into(),
+            priority: day as u64,
+            ..Default::default()
+        }),
+        Question::Counts(requested) => {
+            let counts = pb::PatternCounts { steps: vec![task.from_ns / requested.step_ns], lines: vec![lines] };
+            outcome.counts = vec![counts; requested.patterns.len()];
+        }
+        Question::Values(_) => unreachable!("no test here asks for a contrast"),
+    }
+    outcome
 }
 
 async fn of_three_days(world: &World, path: &str, stages: &str) -> Value {
@@ -103,6 +106,27 @@ async fn the_comparison_of_a_sample_is_uncertain() {
         let body = of_three_days(&world(is_sampled, 1 << 20), "patterns", &baseline).await;
         assert_eq!((&body["data"][0]["baseline"], &body["data"][0]["new"]), (&json!(6), &json!(false)));
         assert_eq!(body["uncertain"].as_str().is_some_and(|text| text.starts_with("Only a sample")), is_sampled);
+    }
+}
+
+#[tokio::test]
+async fn new_patterns_are_uncertain_if_a_part_of_the_baseline_is_hidden() {
+    let uncertain = async |lookback, horizon_ns, lines_before| {
+        let world = World::new(Limits { max_query_lookback: lookback, ..Limits::default() }, move |task| {
+            let Task::Survey(task) = task else { return jobs(100, 50_000)(task) };
+            let lines = if task.from_ns < MIDNIGHT - 3 * DAY { lines_before } else { 2.0 };
+            Ok(Outcome::Survey(outcome(task, lines)))
+        });
+        world.scheduler.bases.lock().iter_mut().flatten().for_each(|basis| basis.horizons_ns = vec![horizon_ns, 0]);
+        let body = of_three_days(&world, "patterns", &format!("&baseline_start={}", MIDNIGHT - 6 * DAY)).await;
+        assert_eq!(body["data"][0]["new"], lines_before == 0.0, "{body}");
+        body["uncertain"].as_str().is_some_and(|text| text.contains("may hide a part of the baseline"))
+    };
+    for (days, hides) in [(4, true), (5, true), (6, true), (7, false), (30, false)] {
+        for (lookback, horizon_ns) in [(Period::days(days), 0), (Period::default(), NOW - days as i64 * DAY)] {
+            assert_eq!(uncertain(lookback, horizon_ns, 0.0).await, hides, "{lookback} {horizon_ns}");
+            assert!(!uncertain(lookback, horizon_ns, 2.0).await, "an old pattern is certain");
+        }
     }
 }
 

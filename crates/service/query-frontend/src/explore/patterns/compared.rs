@@ -2,11 +2,12 @@
 //!
 //! The rounds of tasks are: examples of the range, words of the baseline, words of the range, and counts of both.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, sync::Arc};
 
 use futures::future::try_join;
+use parking_lot::Mutex;
 use skald_logql::LogExpr;
-use skald_model::TimeRange;
+use skald_model::{TenantId, TimeRange};
 use skald_patterns::new_words::{self, Split, Vocabulary, WordCount};
 use skald_wire::{
     pb,
@@ -19,14 +20,14 @@ use super::{
     surveyed::{EXAMPLES, add_up, examples_per_task, find, line_of},
 };
 use crate::{
-    dispatch::check_size,
+    dispatch::{check_size, split::MILLISECOND_NS},
     engine::Engine,
     error::QueryError,
     explore::{
         matching::matching_size,
         survey::{self, ALL_BYTES, SurveySplit, run_surveys},
     },
-    request::{RangeRequest, RequestContext, inspect},
+    request::{Purpose, RangeRequest, ReadStateSink, RequestContext, inspect},
 };
 
 /// Maximum number of the baseline's words that a task is told. It returns needless examples of the others.
@@ -35,6 +36,8 @@ const KNOWN_WORDS_MAX: usize = 1 << 17;
 const EMPTY: &str = "The baseline has no lines, so every pattern is new.";
 const SAMPLED: &str =
     "Only a sample of the lines or words was compared, so the marks are uncertain. Shorten the range.";
+const EXPIRED: &str = "Retention or max_query_lookback may hide a part of the baseline, so the marks are uncertain. \
+                       Shorten the range.";
 const CUT: &str = "More messages are new than are listed. Narrow the query to see them.";
 
 /// The lines of the range, or of the baseline.
@@ -46,6 +49,17 @@ struct Side<'a> {
     sample: Option<SampleRatio>,
 }
 
+/// The time before which the lookback or a retention period may hide lines. Only queriers know which periods are in effect.
+struct Horizon(i64);
+
+impl ReadStateSink for Horizon {
+    fn add(&mut self, _: &TenantId, _: Purpose, state: Option<&pb::Basis>) {
+        self.0 = state.into_iter().flat_map(|state| &state.horizons_ns).copied().fold(self.0, i64::max);
+    }
+
+    fn add_unsummed(&mut self, _: Vec<TimeRange>) {}
+}
+
 /// Finds the patterns in the lines of a log query, and compares them with its lines in the ranges of `baseline`.
 pub(crate) async fn compare_patterns(
     engine: &Engine,
@@ -53,6 +67,7 @@ pub(crate) async fn compare_patterns(
     range: &RangeRequest,
     expr: &LogExpr,
     baseline: &[TimeRange],
+    now_ns: i64,
 ) -> Result<Patterns, QueryError> {
     let (dispatcher, own) = (&engine.dispatcher, [range.times()]);
     let selections = own.iter().chain(baseline).map(|(from, to)| inspect::log_selection(expr, from.0, to.0));
@@ -77,7 +92,15 @@ pub(crate) async fn compare_patterns(
     );
     patterns.extend(split);
     let counting = now.survey(SurveyKind::Counts { patterns: texts(&patterns), step_ns });
+    let horizon = Arc::new(Mutex::new(Horizon(match request.limits.max_query_lookback.as_nanos() {
+        0 => i64::MIN,
+        // The lookback has cut the baseline to whole milliseconds.
+        lookback_ns => now_ns.saturating_sub(lookback_ns) + MILLISECOND_NS,
+    })));
+    let observed = RequestContext { read_states: vec![horizon.clone()], ..request.clone() };
+    let before = Side { request: &observed, ..before };
     let (outcomes, earlier) = try_join(counting, before.count(texts(&patterns))).await?;
+    let is_expired = own.iter().chain(baseline).any(|(from, _)| from.0 < horizon.lock().0);
     let finish = move || {
         let proposed = texts(&patterns[found..]);
         let mut patterns = add_up(patterns, &outcomes, step_ns, is_sampled);
@@ -85,6 +108,9 @@ pub(crate) async fn compare_patterns(
         patterns.series.retain(|it| lines_before(&it.pattern) == 0 || !proposed.contains(&it.pattern));
         let all = || patterns.series.iter().map(|series| &series.pattern);
         let new = Vec::from_iter(all().filter(|pattern| lines_before(pattern) == 0).map(String::as_str));
+        // Hidden lines cast no doubt on an old pattern.
+        let has_doubts = is_expired && !new.is_empty() && uncertain != Some(EMPTY);
+        let uncertain = has_doubts.then_some(EXPIRED).or(uncertain);
         let mut comparison = Comparison { patterns: Vec::new(), uncertain };
         for pattern in all() {
             let included = if lines_before(pattern) > 0 { new_words::includes(pattern, &new) } else { Vec::new() };

@@ -84,7 +84,9 @@ pub(super) async fn patterns(engine: &Engine, call: &Call) -> Result<Bytes, Quer
             let mut range = RangeRequest { start_ns, end_ns, ..range };
             let (expr, _) = resolve_log(engine, &call.request, &mut range, expr).await?;
             match baseline {
-                Some(baseline) => compare_patterns(engine, &call.request, &range, &expr, &baseline).await?,
+                Some(baseline) => {
+                    compare_patterns(engine, &call.request, &range, &expr, &baseline, call.now_ns).await?
+                }
                 None => find_patterns(engine, &call.request, &range, &expr).await?,
             }
         }
