@@ -181,10 +181,14 @@ export class List {
     const top = -this.root.getBoundingClientRect().top;
     const first = Math.max(0, this.indexAt(Math.max(0, top)) - SPARE);
     const last = Math.min(this.lines.length, this.indexAt(top + innerHeight) + 1 + SPARE);
-    /** @type {Set<Line>} */
-    const wanted = new Set(this.lines.slice(first, last));
-    // Keep the focused row, or the keyboard focus would be lost.
-    if (this.current && this.rows.get(this.current)?.contains(document.activeElement)) wanted.add(this.current);
+    const indexes = Array.from({ length: last - first }, (_, at) => first + at);
+    // Keep the focused row, or the keyboard focus would be lost. It moves like the others, or it would cover one.
+    if (this.current && this.rows.get(this.current)?.contains(document.activeElement)) {
+      const at = this.lines.indexOf(this.current);
+      if (at >= last) indexes.push(at);
+      else if (at >= 0 && at < first) indexes.unshift(at);
+    }
+    const wanted = new Set(indexes.map((at) => this.lines[at]));
     for (const [line, row] of this.rows) {
       if (wanted.has(line)) continue;
       this.resized.unobserve(row);
@@ -193,7 +197,7 @@ export class List {
     }
     // Keep the rows in order in the document too, for screen readers.
     let place = this.root.firstElementChild;
-    for (let at = first; at < last; at += 1) {
+    for (const at of indexes) {
       const line = this.lines[at];
       let row = this.rows.get(line);
       if (!row) {
