@@ -216,7 +216,8 @@ async fn the_csv_of_a_table_has_all_that_the_table_shows() -> Result<()> {
     let (server, browser) = (Skald::start(&[]).await?, Browser::start(1440, 900).await?);
     let line = "level=warn timestamp=noon app=own and more";
     server.push_with_metadata("a", line, &json!({"line": "42"})).await?;
-    open(&browser, &server, "{app=`a`}", "&columns=timestamp,app,line_extracted").await?;
+    open(&browser, &server, "{app=`a`}", "&columns=timestamp,app,app_extracted,line_extracted").await?;
+    browser.lists("#lines .cell", &["noon", "a", "own", "42  and more"]).await?;
     browser.keep_downloads().await?;
     browser.click_in_menu("#download", "Download").await?;
     browser.click(".panel button", "the columns as CSV").await?;

@@ -121,7 +121,8 @@ function isLevel(line, name, value) {
 export function outsideFields(line) {
   const { text } = unwrapped(line);
   if (jsonMembers(text)) return '';
-  const known = new Set(line.fields.map(([name]) => name));
+  // A field whose key is also a label has a suffix.
+  const known = new Set(line.fields.flatMap(([name]) => [name, name.replace(/_extracted$/, '')]));
   const request = known.has('method') && accessMembers(text);
   // The request and the time of an access log have no field of that name.
   const members = request ? request.slice(request[1]?.key === 'time' ? 2 : 1) : textMembers(plain(text));

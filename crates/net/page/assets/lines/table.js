@@ -70,17 +70,11 @@ export function cells(line, columns, marked, hasBreaks, isOpen) {
 
 /** Returns the columns of an export that has all that the table shows of `lines`. @param {string[]} names @param {Line[]} lines */
 export function exported(names, lines) {
-  const isLabel = (/** @type {Line} */ line, /** @type {string} */ name) =>
-    name in line.stream || name in line.metadata;
   // The server's level is missing if a stage has dropped it, or if the tenant detects none.
   const undetected = lines.filter((line) => line.level !== 'unknown' && levelOf(detected(line)) !== line.level);
   const levels = ['level', 'severity'].filter((name) => undetected.some((line) => fieldValue(line, name)));
-  const columns = names.flatMap((name) => {
-    // An export keeps this name for the time of the line, and prefers a label to a field of the text.
-    if (name === 'timestamp') return [`${name}_extracted`];
-    const isBoth = (/** @type {Line} */ line) => isLabel(line, name) && line.fields.some(([own]) => own === name);
-    return name !== LINE && lines.some(isBoth) ? [name, `${name}_extracted`] : [name];
-  });
+  // An export keeps this name for the time of the line.
+  const columns = names.map((name) => (name === 'timestamp' ? `${name}_extracted` : name));
   const needsLine = !names.includes(LINE) && lines.some(outsideFields);
   return ['detected_level', ...levels, ...columns, ...(needsLine ? [LINE] : [])];
 }
