@@ -60,12 +60,19 @@ export function valuesFor(query) {
 export function valuesOf({ name, rules }) {
   if (rules.length !== 1 || rules[0].alert !== name) return undefined;
   const { expr, annotations: { summary, lines } = {} } = rules[0];
-  const values = [asLines(oneLine(expr)), asMetric(oneLine(expr))].find(
+  const text = unfolded(expr);
+  const values = [asLines(text), asMetric(text)].find(
     // Alerts that were saved up to 1.4 have the second summary.
     (values) => values && [summaryOf(values), summaryOf(values, '{{ $value }}', FRACTION)].includes(summary ?? ''),
   );
   const hasOwnLines = lines !== undefined && (lines !== LINES_TEMPLATE || values?.kind !== 'more');
   return values && !hasOwnLines ? { ...values, hasLines: values.kind !== 'more' || lines !== undefined } : undefined;
+}
+
+/** Undoes the layout of a long expression. `format_query` puts a space before a window only there. @param {string} expr */
+function unfolded(expr) {
+  const line = oneLine(expr);
+  return windowsIn(line).reduceRight((text, { start }) => text.slice(0, start).trimEnd() + text.slice(start), line);
 }
 
 /** Returns the condition in the words of the dialog. @param {Values} values */
