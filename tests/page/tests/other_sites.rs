@@ -104,16 +104,23 @@ impl Scene {
         Ok(Self { server, has_users, other_site, browser, _users: users })
     }
 
-    async fn try_everything(&self) -> Result<()> {
+    async fn try_everything(&mut self) -> Result<()> {
         let (before, operations) = (self.state().await?, self.operations().await?);
         // Browsers send `Sec-Fetch-Site` to an address on loopback, but not to a name over plain HTTP.
         for (skald, has_fetch_site) in [(&*self.server.url(), true), ("http://logs.test:3100", false)] {
             self.log_in_and_tail(skald).await.context("the server's own page")?;
+            self.leave_own_page().await?;
             self.try_routes(skald, &operations, has_fetch_site).await.with_context(|| skald.to_owned())?;
             self.follow_links(skald).await.with_context(|| format!("links to {skald}"))?;
+            // The next restart would undo some changes.
+            self.has_state(&before).await?;
         }
         self.try_other_ports().await?;
         self.rebind(&operations).await.context("DNS rebinding")?;
+        self.has_state(&before).await
+    }
+
+    async fn has_state(&self, before: &[String]) -> Result<()> {
         let after = self.state().await?;
         ensure!(after == before, "{before:?} has become {after:?}");
         Ok(())
@@ -169,8 +176,14 @@ impl Scene {
         Ok(())
     }
 
-    async fn try_routes(&self, skald: &str, operations: &[Value], has_fetch_site: bool) -> Result<()> {
+    /// Goes to the other site. The restart ends the requests that are still under way, which would count as that site's.
+    async fn leave_own_page(&mut self) -> Result<()> {
         self.browser.open(&self.other_site).await?;
+        self.server.kill().await?;
+        self.server.restart().await
+    }
+
+    async fn try_routes(&self, skald: &str, operations: &[Value], has_fetch_site: bool) -> Result<()> {
         let before = self.responses().await?;
         for some in operations.chunks(OPERATIONS_PER_SCRIPT) {
             let script = format!("const skald = '{skald}', operations = {}; {TAIL} {ATTEMPTS}", json!(some));
