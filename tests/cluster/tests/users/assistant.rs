@@ -109,8 +109,8 @@ async fn tools_answer_briefly_within_the_rights_of_the_user() -> Result<()> {
         ensure!(result["isError"] == fails && text.contains(expect), "{name} {arguments}: {text}");
         ensure!(!text.contains("secret"), "{name} shows a hidden stream: {text}");
     }
-    let logged =
-        ["msg=audit", "user=bot", "path=/mcp", "tool=patterns", "call=patterns start=", "call=query_range start="];
+    let calls = ["call=patterns start=", " baseline_start=", "call=query_range start="];
+    let logged = [["msg=audit", "user=bot", "path=/mcp", "tool=patterns"].as_slice(), calls.as_slice()].concat();
     until("the calls are logged", async || {
         Ok(skald.log().lines().any(|line| logged.iter().all(|part| line.contains(part))))
     })
