@@ -227,6 +227,8 @@ impl Browser {
             json!(css),
             json!(text)
         );
+        // A part that is still being filled moves the elements below it.
+        self.until(&format!("!{find}?.closest('#start > [aria-busy] ~ *')")).await?;
         let element = self.value(&find).await?;
         element[ELEMENT].as_str().map(str::to_owned).with_context(|| format!("{css} {text} has gone"))
     }

@@ -39,12 +39,15 @@ export class Trouble {
     this.running.abort();
     this.running = new AbortController();
     const signal = AbortSignal.any([this.signal, this.running.signal]);
+    this.root.ariaBusy = null;
     if (!labels.includes('service_name')) return show(this.root);
+    this.root.ariaBusy = 'true';
     await this.fill(span, labels, signal).catch((error) => {
       if (signal.aborted) return;
       this.cells.clear();
       show(this.root, failure('Errors by service', error));
     });
+    if (!signal.aborted) this.root.ariaBusy = null;
   }
 
   /** @param {Span} span @param {string[]} labels @param {AbortSignal} signal */
