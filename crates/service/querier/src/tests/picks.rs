@@ -131,3 +131,15 @@ async fn a_table_restores_only_the_minutes_of_deleted_rows() {
     let restored = table.iter().filter(|entry| !entry.stream().is_empty()).count();
     assert!(restored < 300, "{restored}");
 }
+
+#[tokio::test]
+async fn a_count_that_needs_lines_restores_only_those_that_pass_its_filters() {
+    let world = folded((0..3000).map(request_line), 1).await;
+    let query = "sum by (u) (count_over_time({app=~`.+`} | fields u=`user[*]` | json | i < 100 [1h]))".to_owned();
+    let at = WINDOW + 3000 * SECOND;
+    let task = Task::Metric(pb::MetricTask { query, start_ns: at, end_ns: at, ..Default::default() });
+    let Outcome::Metric(outcome) = world.run(task.clone()).await else { panic!("not a metric outcome") };
+    assert_eq!(Vec::from_iter(outcome.series.iter().map(|series| series.values[0])), [1.0; 100]);
+    let stats = world.stats(task).await;
+    assert!(stats.rows_from_columns > 0 && stats.rows - stats.rows_from_columns == 100, "{stats:?}");
+}

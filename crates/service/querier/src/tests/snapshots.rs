@@ -87,6 +87,7 @@ async fn read(attempt: &Arc<Attempt>, method: Method) -> Result<Recorder, Failur
             need.takes_counts = false;
             let snapshot = Snapshot::open(attempt, scope, AllRows::for_range(&need)).await?;
             let request = Arc::new(ScanRequest {
+                filter: Default::default(),
                 words: Default::default(),
                 need,
                 fields: None,

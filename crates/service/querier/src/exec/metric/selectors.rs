@@ -108,6 +108,7 @@ fn scan(attempt: &Attempt, group: &[&RangeNeed], task: &MetricTask, streams: &St
             need,
             fields,
             words: OnceLock::new(),
+            filter: OnceLock::new(),
             idle_readers: Default::default(),
             bytes_max: task.bytes_max,
             divisible: task.divisible,

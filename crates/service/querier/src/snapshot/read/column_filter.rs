@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use skald_logql::{LogExpr, Pipeline};
+use skald_logql::{LogExpr, Pipeline, syntax::ast::Stage};
 use skald_logql_engine::{FieldPlan, FieldQuery};
 use skald_model::{GroupedRows, LineCondition, Timestamp};
 use skald_segment::{ColumnPage, Grouped, Groups, PageGroups, PageReader, Precision, Reply, Selection};
@@ -20,7 +20,7 @@ pub(super) struct Tested {
 }
 
 /// The filters of a query, if none of them needs whole lines.
-pub(super) struct ColumnFilter {
+pub(crate) struct ColumnFilter {
     filters: LogExpr,
     plan: Arc<FieldPlan>,
     /// Compiled filters that are not in use.
@@ -36,6 +36,11 @@ impl ColumnFilter {
     /// Returns whether every row matches, so that no column need be read to select rows.
     pub(super) fn passes_all(&self) -> bool {
         self.filters.stages.is_empty()
+    }
+
+    /// Returns whether it tests more than the text of lines.
+    pub(super) fn tests_fields(&self) -> bool {
+        self.filters.stages.iter().any(|stage| matches!(stage, Stage::LabelFilter(_) | Stage::Search(_)))
     }
 
     /// See [`FieldPlan::searches_decide`].

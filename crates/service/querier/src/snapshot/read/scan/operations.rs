@@ -1,11 +1,12 @@
 //! The operations that a scan runs on its pages.
 //!
 //! If the query reads fields, it asks for their groups. If it needs whole lines, it first asks a large read for the matches of
-//! its line filters, and fetches the lines only where there is one. A list of values asks for the distinct rows.
+//! its line filters, and fetches the lines only where there is one. Columns then decide its filters on fields, so that only
+//! the passing lines are restored. A list of values asks for the distinct rows.
 
 use std::sync::Arc;
 
-use skald_model::{LineCondition, coverage::Mark};
+use skald_model::{LineCondition, Rows, coverage::Mark};
 use skald_segment::{DistinctRows, Grouped, Groups, Lines, Matches, Matching, PageGroups, Precision, Reply};
 
 use super::request::ScanRequest;
@@ -17,6 +18,7 @@ use crate::{
         delivery::{Answering, Batch, Consumer, Outlet},
         fetch::{Next, Page, Reading},
         open::context::ReadContext,
+        read::column_filter::{ColumnFilter, Tested},
     },
 };
 
@@ -65,6 +67,29 @@ impl ScanRequest {
         if self.need.takes_minutes { Precision::Minute } else { Precision::Exact }
     }
 
+    /// Restores the lines of a fetched page, apart from those that its columns show to fail the query's filters.
+    fn passing_lines(&self, context: &ReadContext, page: &mut Page) -> Result<Matching, Failure> {
+        let reads_lines = self.fields.is_none() && self.need.needs_lines && !self.need.only_lengths;
+        if !reads_lines || !page.plan().has_columns() {
+            return page.lines();
+        }
+        let compile = || context.scope.pushed_down().and_then(ColumnFilter::of).filter(ColumnFilter::tests_fields);
+        let Some(filter) = self.filter.get_or_init(compile) else { return page.lines() };
+        let tested = filter.test(&mut page.reader, &page.source.condition, Precision::Exact)?;
+        let Reply::Answer(Tested { searched, passing, .. }) = tested else { return page.lines() };
+        let ((page_rows, page_bytes), omitted_rows) = (page.plan().size(), (searched - passing.len()) as u64);
+        let mut matching = Matching {
+            rows: Rows::default(),
+            omitted_rows,
+            omitted_bytes: page_bytes * omitted_rows / page_rows.max(1),
+        };
+        if !passing.is_empty() {
+            matching.rows = page.reader.answer(&mut Lines { among: Some(&passing), ..Lines::all() })?.rows;
+        }
+        add(&context.attempt.cost.rows_from_columns, omitted_rows);
+        Ok(matching)
+    }
+
     /// Groups a fetched page for some selectors, from position `first` on.
     fn groups(&self, page: &mut Page, first: usize) -> Result<Grouped, Failure> {
         self.with_readers(|readers| {
@@ -103,12 +128,12 @@ impl Reading<()> for ScanRequest {
 impl<C: Consumer> Answering<(), C> for ScanRequest {
     type Answer = Grouped;
 
-    fn answer(&self, _: &ReadContext, page: &mut Page) -> Result<Grouped, Failure> {
+    fn answer(&self, context: &ReadContext, page: &mut Page) -> Result<Grouped, Failure> {
         if let Some(keys) = self.keys_in_dictionary(page) {
             let rows = page.reader.answer(&mut DistinctRows { keys })?;
             return Ok(Grouped::Rows(Matching { rows, ..Matching::default() }));
         }
-        if self.is_grouped(page) { self.groups(page, 0) } else { page.lines().map(Grouped::Rows) }
+        if self.is_grouped(page) { self.groups(page, 0) } else { self.passing_lines(context, page).map(Grouped::Rows) }
     }
 
     fn deliver(&self, mut page: Page, answer: Grouped, outlet: &mut Outlet<'_, C>) -> Result<(), Failure> {

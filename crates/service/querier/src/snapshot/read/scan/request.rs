@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use skald_logql_engine::{FieldPlan, FieldQuery, RangeNeed};
 use skald_segment::{SegmentError, WordQuery};
 
-use crate::error::Failure;
+use crate::{error::Failure, snapshot::read::column_filter::ColumnFilter};
 
 /// The requirements of a scan's consumer.
 pub(crate) struct ScanRequest {
@@ -21,6 +21,8 @@ pub(crate) struct ScanRequest {
     pub(crate) idle_readers: Mutex<Vec<Vec<FieldQuery>>>,
     /// The words of `fields` that full-text indexes can find, once a section with one is read.
     pub(crate) words: OnceLock<Option<Arc<WordQuery>>>,
+    /// The filters that choose the lines to restore if `fields` is `None`, once a page with columns is read.
+    pub(crate) filter: OnceLock<Option<ColumnFilter>>,
     /// See [`skald_wire::task::MetricTask::bytes_max`].
     pub(crate) bytes_max: Option<NonZeroU64>,
     /// Whether the frontend can split the task by time.
