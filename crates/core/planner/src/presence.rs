@@ -24,7 +24,7 @@ pub struct Presence {
     pub is_whole: bool,
     /// Whether a delete request may cover rows of it, or only its rows can tell which of them have expired.
     pub may_be_hidden: bool,
-    /// Whether a delete request tests it. Even without a match in the scope, its rows before and after may all be deleted.
+    /// True if a delete request tests the stream. Even without a match in the scope, its rows before and after may all be deleted.
     pub is_tested: bool,
     /// Whether its first rows have expired.
     pub has_expired: bool,

@@ -40,7 +40,7 @@ use crate::{
 struct World {
     /// Value of the single sample that every query returns, or `None` for an empty result.
     value: Mutex<Option<f64>>,
-    /// Whether queries get 400.
+    /// True while queries get 400.
     is_refusing: Mutex<bool>,
     /// The number of queries so far.
     queries: Mutex<usize>,

@@ -25,7 +25,7 @@ pub(crate) struct Scope {
     pub(super) labels: Option<Vec<Arc<str>>>,
     /// The times whose rows the consumer uses, or `None` for all. Pages at other times are skipped.
     pub(super) times: Option<TimeSet>,
-    /// Whether the rows of a stream with equal timestamps must come in the order of their pushes, which takes a merge.
+    /// True if the rows of a stream with equal timestamps must come in the order of their pushes, which takes a merge.
     pub(super) orders_ties: bool,
     /// Whether the view lists large windows, and may be abridged.
     pub(super) takes_windows: bool,

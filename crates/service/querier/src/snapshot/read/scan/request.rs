@@ -27,7 +27,7 @@ pub(crate) struct ScanRequest {
     pub(crate) bytes_max: Option<NonZeroU64>,
     /// Whether the frontend can split the task by time.
     pub(crate) divisible: bool,
-    /// Whether the consumer asks only which series the whole range has. The number and the times of their rows are then irrelevant.
+    /// True if the consumer asks only which series the whole range has. The number and the times of their rows are then irrelevant.
     pub(crate) lists_series: bool,
 }
 
