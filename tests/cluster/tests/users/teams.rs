@@ -24,8 +24,9 @@ const STALLED_TAILS: usize = 3;
 
 /// The querier has one slot, and cannot answer so many costly queries within their short timeout.
 const CROWD: usize = 40;
-const COSTLY: &str =
-    r#"sum(sum_over_time({app="web"} | regexp `(?P<a>[a-f]+)[0-9]+(?P<b>\w+) took=(?P<t>\d+)` | unwrap t [1h]))"#;
+const COSTLY: &str = r#"{app="web"} | regexp `(?P<a>[a-f]+)[0-9]+(?P<b>\w+) took=(?P<t>\d+)` | unwrap t"#;
+/// Each query reads the lines so many times, with windows that share no scan. With fewer, a fast machine answers the whole crowd.
+const SCANS: usize = 4;
 const SHORT_TIMEOUT: &str = r#"{"maxQueryTime":"4s"}"#;
 
 struct Team {
@@ -126,8 +127,10 @@ impl Team {
 
     /// Repeats a query that counts the lines up to `time`, until the crowd has had as many refusals as it has clients.
     async fn ask_until_refused(&self, time: i64, count: usize, refusals: &Cell<usize>) -> Result<()> {
+        let sums = Vec::from_iter((1..=SCANS).map(|hours| format!("sum(sum_over_time({COSTLY} [{hours}h]))")));
+        let query = format!("({}) / {SCANS}", sums.join(" + "));
         until("the crowd is refused", async || {
-            let params = [("query", COSTLY), ("time", &time.to_string())];
+            let params = [("query", &*query), ("time", &time.to_string())];
             let request = self.frontend.request(Method::GET, "/loki/api/v1/query", &params)?;
             let request = request.header("x-loki-query-limits", SHORT_TIMEOUT).header("cache-control", "no-cache");
             let response = request.send().await?;
