@@ -4,7 +4,7 @@
 //! the answers ([`answer`]) and prints Markdown ([`report`]). The servers take turns in short steps, because the speed
 //! of shared cores drifts. `logs` takes its lines from a [`folder`], and can [`mod@derive`] its queries from them.
 //! With `--real-time` it measures only writing. With `--check` it measures nothing, and [`check`]s that optimisations change no
-//! answer.
+//! answer. `mix` and `logs` end with graphs beside a [`pending`] delete request.
 
 mod address;
 mod answer;
@@ -15,6 +15,7 @@ mod folder;
 mod meter;
 mod page;
 mod peer;
+mod pending;
 mod picks;
 mod querying;
 mod report;
@@ -129,7 +130,8 @@ pub(crate) async fn mix(GeneratedOptions { options, megabytes }: GeneratedOption
         rounds.push(writing::store(&run.peers, &plan, writing::push(&run.peers, &run.corpus, &plan)).await?);
     }
     println!("{}", report::writing(&options.names(), &rounds));
-    run.query(&options, &Dropped::default()).await
+    run.query(&options, &Dropped::default()).await?;
+    run.beside_delete_requests(&options).await
 }
 
 pub(crate) async fn dashboards(GeneratedOptions { options, megabytes }: GeneratedOptions) -> Result<()> {
@@ -191,13 +193,11 @@ pub(crate) async fn logs(logs: LogsOptions) -> Result<()> {
     run.store(&logs.options).await?;
     let dropped = Dropped::count(&run.peers, &folder, &run.range()).await?;
     run.query(&logs.options, &dropped).await?;
-    if let Some(skald) = run.peers.first().filter(|peer| peer.address.product == Product::Skald)
-        && logs.options.only.is_none()
-    {
+    if let Some(skald) = logs.options.skald(&run.peers) {
         let actions = derive::actions(&folder.logs);
         print!("\n{}", page::measure(skald, &actions, &run.range(), logs.options.repetition()).await?);
     }
-    Ok(())
+    run.beside_delete_requests(&logs.options).await
 }
 
 /// The servers are not calibrated: heartbeats and timers are part of the cost of writing at a steady rate.
@@ -236,6 +236,11 @@ fn plan(start: i64, span: i64, bodies: u64) -> Plan {
 impl Options {
     fn repetition(&self) -> Repetition {
         Repetition { rounds: self.rounds, sample: Duration::from_millis(self.sample_ms) }
+    }
+
+    /// Returns the server for the measurements that only Skald has. `--only` leaves them out.
+    fn skald<'a>(&self, peers: &'a [Peer]) -> Option<&'a Peer> {
+        peers.first().filter(|peer| peer.address.product == Product::Skald && self.only.is_none())
     }
 
     fn names(&self) -> Vec<&str> {
@@ -299,6 +304,15 @@ impl<'a> Run<'a> {
         print!("{}", report::losses(&options.names(), &costs));
         let descriptions: Vec<String> = differences.into_iter().map(|difference| difference.description).collect();
         ensure!(descriptions.is_empty(), "the answers differ:\n{}", descriptions.join("\n"));
+        Ok(())
+    }
+
+    /// Ends the run, so that the requests change no other figure.
+    async fn beside_delete_requests(self, options: &Options) -> Result<()> {
+        let range = self.range();
+        if let Some(skald) = options.skald(&self.peers) {
+            print!("{}", pending::measure(skald, self.queries, &range, options.repetition()).await?);
+        }
         Ok(())
     }
 

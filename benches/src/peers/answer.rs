@@ -42,6 +42,10 @@ impl Answer {
         self.rows.iter().filter(|row| row.key == key).fold(0.0, |sum, row| sum + row.value)
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.rows.len()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }

@@ -130,7 +130,7 @@ impl Peer {
         }
     }
 
-    async fn call(&self, method: Method, path: &str) -> Result<Bytes> {
+    pub(super) async fn call(&self, method: Method, path: &str) -> Result<Bytes> {
         let Address { name, url, .. } = &self.address;
         let request = self.http.request(method, format!("{url}{path}")).header("cache-control", "no-cache");
         // Grafana asks for this encoding.

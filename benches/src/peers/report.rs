@@ -60,7 +60,7 @@ fn lowest_ratio(costs: &[QueryCost], server: usize) -> f64 {
     costs.iter().map(|cost| total(cost, server) / total(cost, 0)).fold(f64::INFINITY, f64::min)
 }
 
-fn total(cost: &QueryCost, server: usize) -> f64 {
+pub(super) fn total(cost: &QueryCost, server: usize) -> f64 {
     cost.rounds.iter().map(|round| round[server]).sum()
 }
 
