@@ -62,7 +62,7 @@ use skald_model::{
     MetadataUse, Outcome, PathUse, PathValue, QueryProfile, SampleCache, Searcher, ShapeUse, coverage::Mark,
 };
 
-use any_format::AnyFormat;
+use any_format::{AnyFormat, all_compared, joint_use};
 use inner_shape::InnerShape;
 use label_test::LabelTestExec;
 pub use locate::{FieldLocator, LocatedField, LocatedFields};
@@ -101,7 +101,10 @@ impl FieldQuery {
         };
         let probe = Probe::new(&plan)?;
         let any_format = AnyFormat::of(&plan);
-        let exception = || any_format.as_ref().map(AnyFormat::exception).or_else(|| probe.stray_pairs.clone());
+        let exception = || match &any_format {
+            Some(any_format) if plan.parsers.len() == 1 => Some(any_format.exception()),
+            _ => probe.stray_pairs.clone(),
+        };
         Ok(Self {
             profile: plan.profile.get_or_init(|| Arc::new(profile_of(&plan, exception()))).clone(),
             probe,
@@ -177,11 +180,12 @@ impl FieldReader for FieldQuery {
     }
 
     fn path_use(&mut self, value: &PathValue<'_>) -> PathUse {
-        match &self.any_format {
-            _ if !value.is_scalar => PathUse::compared(value),
-            Some(any_format) => any_format.path_use(&self.plan, &self.taken, value),
-            None => self.probe.path_use(&self.plan, &self.taken, value),
+        if !value.is_scalar {
+            return PathUse::compared(value);
         }
+        let probed = self.probe.path_use(&self.plan, &self.taken, value);
+        let Some(any_format) = &self.any_format else { return probed };
+        joint_use(value, any_format.path_use(&self.plan, &self.taken, value), probed)
     }
 
     fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
@@ -189,7 +193,9 @@ impl FieldReader for FieldQuery {
         if plan.decolorizes && may_contain(shape, decolorize::ESCAPE) || plan.unpacks && !packed::is_packed(shape) {
             return None;
         }
-        if let Some(any_format) = &mut self.any_format {
+        if let Some(any_format) = &mut self.any_format
+            && plan.parsers.len() == 1
+        {
             return any_format.uses(plan, &self.taken, shape).inspect(|_| Mark::FieldsShape.hit()).map(Arc::new);
         }
         // The slots that parsers read depend on the shape alone, and are cached. All the rest depends on the page.
@@ -197,6 +203,10 @@ impl FieldReader for FieldQuery {
         let probed = self.probe.uses(plan, &self.taken, &slots)?;
         if !plan.stored_logfmt().all(|parser| follows_shape(&parser.stage, shape)) {
             return None;
+        }
+        // No excerpt of a shape suits both `fields` and another parser. Filters on columns still spare the rows that they drop.
+        if self.any_format.is_some() {
+            return (!probed.used.tested.is_empty()).then(|| Arc::new(all_compared(shape.slots(), &probed.used)));
         }
         if !plan.parses_text() {
             let mut used = probed.used.clone();

@@ -1,4 +1,4 @@
-//! The paths, and the slots of a shape, that `| fields` turns into used labels, if it is the only parser of a query.
+//! The paths, and the slots of a shape, that `| fields` turns into used labels.
 
 use skald_logql::field_names;
 use skald_model::{Hidden, LineCondition, LineShape, PathUse, PathValue, ShapeUse};
@@ -15,6 +15,27 @@ pub(super) struct AnyFormat {
     locator: FieldLocator,
     /// True if the stage has arguments, so that its labels are not named after their fields.
     is_bound: bool,
+}
+
+/// Returns the use of a value that suits both `fields` with arguments, which only compares values, and the other parsers.
+pub(super) fn joint_use(value: &PathValue<'_>, of_fields: PathUse, of_others: PathUse) -> PathUse {
+    match (of_fields, of_others) {
+        (PathUse::Doubtful, _) | (_, PathUse::Doubtful) => PathUse::Doubtful,
+        (PathUse::Ignored, only) | (only, PathUse::Ignored) => only,
+        (_, PathUse::Read { slots, hides_pair }) => {
+            PathUse::Read { slots: all_compared(value.slots, &slots), hides_pair }
+        }
+    }
+}
+
+/// Returns a use that compares all `slots`, and keeps the filters of `used`.
+pub(super) fn all_compared(slots: usize, used: &ShapeUse) -> ShapeUse {
+    ShapeUse {
+        compared: (0..slots).collect(),
+        tested: used.tested.clone(),
+        has_exceptions: used.has_exceptions,
+        ..ShapeUse::default()
+    }
 }
 
 impl AnyFormat {

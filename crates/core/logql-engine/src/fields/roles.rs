@@ -161,17 +161,17 @@ impl FieldPlan {
         self.parsers.values().any(|parser| parser.input == Input::Stored)
     }
 
-    /// Returns whether the only parser is `fields`.
+    /// Returns whether a parser is `fields`.
     pub(super) fn reads_any_format(&self) -> bool {
         self.parsers.values().any(|parser| matches!(parser.stage, Stage::Fields(_)))
     }
 
     /// Returns the arguments of that parser.
     pub(super) fn bindings(&self) -> &[Extraction] {
-        match self.parsers.values().next() {
-            Some(Parser { stage: Stage::Fields(bindings), .. }) => bindings,
-            _ => &[],
-        }
+        let mut stages = self.parsers.values().map(|parser| &parser.stage);
+        stages
+            .find_map(|stage| if let Stage::Fields(bindings) = stage { Some(&bindings[..]) } else { None })
+            .unwrap_or(&[])
     }
 
     /// Returns the names that select the fields which that parser reads, or `None` if the query has no such parser.

@@ -27,15 +27,16 @@ pub(super) fn of_parsers(plan: &FieldPlan) -> Option<WantedPaths> {
     if !plan.parses_lines() || plan.parses_text() || plan.decolorizes || plan.unpacks || has_inner_line {
         return None;
     }
-    if plan.reads_any_format() {
-        return Some(of_fields(plan.field_names()?.iter().map(String::as_str)));
-    }
     let mut wanted = WantedPaths::default();
+    if plan.reads_any_format() {
+        wanted = of_fields(plan.field_names()?.iter().map(String::as_str));
+    }
     // The line of any other parser is a used label.
     for parser in plan.parsers.values().filter(|parser| parser.input == Input::Stored) {
         let (extractions, is_json) = match &parser.stage {
             Stage::Json(extractions) => (extractions, true),
             Stage::Logfmt { extractions, .. } if parser.is_lenient_logfmt() => (extractions, false),
+            Stage::Fields(_) => continue,
             _ => return None,
         };
         if extractions.is_empty() {

@@ -66,7 +66,7 @@ fn any_query(random: &mut Random, labels: &BTreeSet<String>) -> String {
     let [mut a, mut b] = paths.each_ref().map(|keys| label_of(keys));
     let quoted = paths.each_ref().map(|keys| keys.iter().map(|key| format!("[\"{key}\"]")).collect::<String>());
     let value = *random.pick(&["warn", "404", "7", "same", "실패"]);
-    let parser = match random.below(13) {
+    let parser = match random.below(17) {
         0..3 => "| json".to_owned(),
         3 | 4 => format!("| json {a}=`{}`, {b}=`{}{}`", quoted[0], quoted[1], random.pick(&["", "", "[0]"])),
         5 => format!("| json x=`{}` | json", quoted[1]),
@@ -81,6 +81,16 @@ fn any_query(random: &mut Random, labels: &BTreeSet<String>) -> String {
             format!("| fields first=`{first}`, level=`{second}`")
         }
         11 => format!("| search `{}{a}:{value}` | json", random.pick(&["", "-"])),
+        12..16 => {
+            // The label of `fields` may be one that the other parser sets too, and the field one that a filter tests.
+            let source = format!("{}{}", random.pick(&[&a, &b]), random.pick(&["", "[*]"]));
+            let label = (*random.pick(&["first", "first", &a, &b])).to_owned();
+            let fields = format!("| fields {label}=`{source}`");
+            let path = format!("| json {b}=`{}`", quoted[1]);
+            let other = *random.pick(&["| json", "| json", &path, "| logfmt", "| json | logfmt", "| logfmt --strict"]);
+            a = format!("{label}{}", random.pick(&["", "", "", "_extracted"]));
+            if random.below(4) == 0 { format!("{other} {fields}") } else { format!("{fields} {other}") }
+        }
         _ => {
             let search = format!("| search `{a}:{value} OR 결과:실패 OR {b}:>300`");
             (a, b) = ("app".to_owned(), "level".to_owned());
@@ -124,7 +134,7 @@ fn generated_queries_of_wide_lines_agree_with_the_parsers() {
         for line in rows.lines.iter().step_by(10) {
             line_fields(line, &mut |field| _ = labels.insert(label_of(&[field.name])));
         }
-        for _ in 0..40 {
+        for _ in 0..52 {
             let answer = agreed(&any_query(&mut random, &labels), &rows, &stored, &format!("seed {seed}"));
             with_series += u32::from(answer.matches("labels").count() > 1);
         }
@@ -196,6 +206,8 @@ fn a_key_at_any_depth_takes_few_bytes_and_few_examples() {
         count_by("result", "| fields result=`order.doc.account.결과`"),
         count_by("app", "| search `state:s1`"),
         count_by("state", &format!("| json | {nested}=`team`")),
+        count_by("all", &format!("| fields all=`state[*]` | json | {nested}=`team` | state!=`s1`")),
+        count_by("all", "| fields all=`state[*]` | json | state!=`s1`"),
         r#"max_over_time({app=`a`} | json n=`order.doc.account["결과"]` | n!=`` | unwrap n [2m]) by (app)"#.to_owned(),
     ] {
         assert_reads_little(&query, &rows, &stored);

@@ -135,7 +135,8 @@ async fn a_table_restores_only_the_minutes_of_deleted_rows() {
 #[tokio::test]
 async fn a_count_that_needs_lines_restores_only_those_that_pass_its_filters() {
     let world = folded((0..3000).map(request_line), 1).await;
-    let query = "sum by (u) (count_over_time({app=~`.+`} | fields u=`user[*]` | json | i < 100 [1h]))".to_owned();
+    let query =
+        "sum by (u) (count_over_time({app=~`.+`} | json | i < 100 | label_format u=`{{__line__}}` [1h]))".to_owned();
     let at = WINDOW + 3000 * SECOND;
     let task = Task::Metric(pb::MetricTask { query, start_ns: at, end_ns: at, ..Default::default() });
     let Outcome::Metric(outcome) = world.run(task.clone()).await else { panic!("not a metric outcome") };

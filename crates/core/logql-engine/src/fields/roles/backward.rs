@@ -95,11 +95,7 @@ impl Pass {
             self.position = position;
             self.stage(stage, &stages[..position])?;
         }
-        // The probe cannot tell the labels of `fields` from the labels of other parsers.
-        let is_alone = self.plan.parsers.len() == 1 && self.plan.others.is_none();
-        let is_unknown =
-            |parser: &Parser| matches!(parser.stage, Stage::Fields(_)) && !(is_alone && parser.input == Input::Stored);
-        if self.reads_line || self.plan.parsers.values().any(is_unknown) {
+        if self.reads_line || self.plan.reads_any_format() && !self.can_locate_fields() {
             return None;
         }
         self.compare_untraceable();
@@ -123,6 +119,17 @@ impl Pass {
             plan.text_parsers.push((parser.input.clone(), text_parser));
         }
         Some(plan)
+    }
+
+    /// Returns whether columns can stand for the lines that `fields` reads. Without arguments, the stage could set any label
+    /// of another parser, so it must be the only parser. With arguments, `json` and `logfmt` may read the same line.
+    fn can_locate_fields(&self) -> bool {
+        let FieldPlan { parsers, others, .. } = &self.plan;
+        let unprobed = parsers.values().filter(|parser| !parser.is_probed()).count();
+        others.is_none()
+            && unprobed == 1
+            && parsers.values().all(|parser| parser.input == Input::Stored)
+            && (parsers.len() == 1 || !self.plan.bindings().is_empty())
     }
 
     /// Takes the filters that storage applies out of `stages`. Returns `None` if it cannot search for so many terms.
@@ -369,7 +376,7 @@ impl Pass {
                 sources.iter().partition(|parser| parser.is_probed());
             let is_visible = match unprobed[..] {
                 [] => true,
-                [parser] if matches!(parser.stage, Stage::Fields(_)) => true,
+                [parser] if matches!(parser.stage, Stage::Fields(_)) => probed.is_empty(),
                 [parser] if label.role == Some(Role::Line) => parser.input == Input::Stored && probed.is_empty(),
                 [parser] => parser.reads_text() && probed.iter().all(|parser| parser.json_paths().is_some()),
                 _ => false,

@@ -64,6 +64,9 @@ fn each_label_gets_its_role_and_its_sources() {
         ("without (a)", "| unpack", "lines"),
         ("by (a)", "| fields | b > 1", "a Keyed {0}; b Tested! {0}"),
         ("by (a)", "| json | fields", "lines"),
+        ("by (a)", "| fields a=`x` | json b | b > 1", "a Compared {0}; b Tested! {1}; x Compared {}"),
+        ("by (a)", "| fields a=`x` | pattern `<b> <_>` | b > 1", "lines"),
+        ("by (a)", "| fields a=`x` | fields b=`y`", "lines"),
     ];
     for (grouping, stages, expect) in cases {
         assert_eq!(describe(grouping, stages), expect, "{grouping} {stages}");
