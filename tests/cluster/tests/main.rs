@@ -28,6 +28,7 @@ mod memory_sections;
 mod metadata;
 mod overload;
 mod prefixes;
+mod quorum_only;
 mod rate_shares;
 mod reading;
 mod replacement;

@@ -305,3 +305,26 @@ fn zones_have_a_set_each() -> Result<()> {
     ensure!(config.text("/data/config.yaml").contains("zone_awareness_enabled: true"), "replicas ignore zones");
     Ok(())
 }
+
+/// `distributor.send_quorum_only` has no effect in a process that does not know its zone.
+#[test]
+fn distributors_can_send_only_a_quorum_of_copies() -> Result<()> {
+    let production = ["-f", "deploy/helm/skald/values-production-s3.yaml"];
+    let zones = r#"replicated.zones=[{"name":"a"},{"name":"b"},{"name":"c"}]"#;
+    let replicated = ["--set", "mode=replicated", "--set-json", zones];
+    for (values, prefix) in [(&production[..], "skald-distributor-"), (&replicated[..], "skald-all-")] {
+        let all = render(&[values, &["--set", "config.distributor.send_quorum_only=true"]].concat())?;
+        let config = of_kind(&all, "ConfigMap").find(|map| map.name() == "skald").context("the configuration")?;
+        for setting in ["send_quorum_only: true", "zone_awareness_enabled: true"] {
+            ensure!(config.text("/data/config.yaml").contains(setting), "{prefix} lacks {setting}");
+        }
+        let senders: Vec<_> = workloads(&all).filter(|object| object.name().starts_with(prefix)).collect();
+        ensure!(senders.len() == 3, "{} workloads of {prefix}", senders.len());
+        for sender in senders {
+            let zone = sender.name().trim_start_matches(prefix);
+            let argument = Value::from(format!("-ingester.availability-zone={zone}"));
+            ensure!(entries(&sender.containers()[0], "/args").contains(&argument), "{} has no zone", sender.name());
+        }
+    }
+    Ok(())
+}

@@ -37,6 +37,8 @@ pub struct DistributorParts<'r> {
     pub ingesters: ClientFactory<dyn IngesterApi>,
     /// Timeout for a request to an ingester.
     pub remote_timeout: Duration,
+    /// The distributor's zone, if it has one and `distributor.send_quorum_only` is set.
+    pub quorum_only_zone: Option<String>,
     /// Maximum size of a body, before and after decompression (`distributor.max_recv_msg_size`).
     pub body_bytes_max: usize,
     /// Fields of Elasticsearch documents that become labels (`distributor.elasticsearch_labels`).
@@ -85,7 +87,8 @@ impl Distributor {
         // Ingesters skip a push whose id they have seen. Push numbers follow the clock, so only this random suffix
         // keeps ids unique if the clock is set back or two distributors have the same instance id.
         let name = format!("{}-{:016x}", parts.id, rand::random::<u64>());
-        let replicator = Replicator::new(parts.ingesters, parts.remote_timeout, name, Arc::clone(&metrics));
+        let replicator = Replicator::new(parts.ingesters, parts.remote_timeout, name, Arc::clone(&metrics))
+            .with_quorum_only(parts.quorum_only_zone.as_deref());
         let meter = Arc::new(Meter::new(parts.memory.limit()));
         let delivery = Delivery::new(parts.ingester_ring, catch_up, replicator, Arc::clone(&meter));
 

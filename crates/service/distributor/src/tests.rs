@@ -74,6 +74,7 @@ impl World {
             healthy_distributors: Arc::new(|| 4),
             ingesters: clients,
             remote_timeout: Duration::from_mins(1),
+            quorum_only_zone: None,
             body_bytes_max: self.body_bytes_max.unwrap_or(1000),
             elasticsearch_labels: skald_config::DistributorConfig::default().elasticsearch_labels,
             retention_enabled: self.retention_enabled,

@@ -13,11 +13,12 @@ pub(crate) const FLUSH_IN_LOOKUP: &str = "flushes during lookups";
 pub(crate) const CUTOFF: &str = "cutoffs";
 
 /// The services' own counters of mechanisms.
-pub(crate) const METRICS: [&str; 8] = [
+pub(crate) const METRICS: [&str; 9] = [
     "loki_query_frontend_result_cache_hits_total",
     "skald_compactor_deleted_rows_total",
     "skald_compactor_expired_rows_total",
     "skald_compactor_duplicates_total",
+    "skald_distributor_spare_calls_total",
     r#"skald_querier_staged_reads_total{kind="index"}"#,
     r#"skald_querier_staged_reads_total{kind="scan"}"#,
     r#"skald_querier_staged_reads_total{kind="log"}"#,

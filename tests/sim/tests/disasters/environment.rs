@@ -80,7 +80,7 @@ impl Role {
         }
     }
 
-    /// The zone of an ingester in a zone-aware ring. The first nine are in zones of 4, 3 and 2.
+    /// The zone of an ingester or a distributor in a zone-aware ring. The first nine are in zones of 4, 3 and 2.
     pub(crate) fn ring_zone(self) -> &'static str {
         ["a", "b", "c", "a", "b", "c", "a", "b", "a"][self.number() % 9]
     }
@@ -129,11 +129,12 @@ impl Environment {
         let error_ns = move || if shared_faults.lock().contains_key(&Fault::ClockAhead) { 365 * DAY } else { 0 };
         let store_clock = Clock::new(move || true_clock.now_ns() + error_ns());
         let Scenario { replication_factor, heartbeat_timeout, .. } = scenario;
+        let zone_awareness = scenario.is_zone_aware || (scenario.sends_quorum_only && replication_factor > 1);
         Self {
             elapsed_ns,
             rng: Arc::new(Mutex::new(SmallRng::seed_from_u64(seed))),
             stores: Arc::default(),
-            ring: RingConfig { replication_factor, heartbeat_timeout, zone_awareness: scenario.is_zone_aware },
+            ring: RingConfig { replication_factor, heartbeat_timeout, zone_awareness },
             gossip: Gossip::in_process(clock.clone()),
             other_gossip: (1..scenario.zones).map(|_| Gossip::in_process(clock.clone())).collect(),
             network: Arc::new(Network::new(Arc::clone(&faults), coverage.clone())),

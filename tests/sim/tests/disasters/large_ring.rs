@@ -27,8 +27,9 @@ const STREAMS: usize = 40;
 
 #[test]
 fn a_large_ring_grows_outlasts_two_failures_and_shrinks() {
-    run_all(skald_effort::seeds(4), |seed| {
-        let scenario = Scenario { is_zone_aware: seed % 2 == 0, ..Scenario::for_disaster(seed, 3) };
+    run_all(skald_effort::seeds(6), |seed| {
+        let (is_zone_aware, sends_quorum_only) = (seed % 3 == 0, seed % 3 == 2);
+        let scenario = Scenario { is_zone_aware, sends_quorum_only, ..Scenario::for_disaster(seed, 3) };
         history(seed, scenario).with_context(|| format!("{scenario:?}"))
     });
 }
@@ -41,7 +42,7 @@ fn history(seed: u64, scenario: Scenario) -> Result<Counts> {
     }
     // Among the first six, neighbours are in different zones and mostly share a replica set.
     let first = cluster.environment.below(5);
-    outlast(&mut cluster, [first, first + 1].map(Role::Ingester), seed % 4 < 2)?;
+    outlast(&mut cluster, [first, first + 1].map(Role::Ingester), seed.is_multiple_of(2))?;
     for zone in 0..3 {
         let number = zone + 3 * cluster.environment.below(2);
         cluster.remove_ingester(number)?;

@@ -5,8 +5,8 @@
 //! distributor's push route, pass real WALs on simulated disks, and leave through a real frontend's query routes. That
 //! costs more time per history, so each has a single disaster, or a single period of faults.
 //!
-//! - `scenario`: retention rules, deletes, demoted labels, retries, memory sections, summaries, the results cache and
-//!   the thresholds for fetching.
+//! - `scenario`: retention rules, deletes, demoted labels, retries, memory sections, summaries, the results cache,
+//!   the thresholds for fetching, and distributors that send only a quorum of copies.
 //! - `disaster`: volumes and buckets that are put back, damaged files, damaged and unreadable objects, and reused addresses.
 //! - `fault`: sick processes, wrong clocks and full disks. `history`: the steps around either. `seeded`: the tests.
 //! - `partition`: three zones whose links fail. `progress`: what must still succeed, and how soon.

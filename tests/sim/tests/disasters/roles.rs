@@ -108,6 +108,7 @@ impl Start {
     pub(crate) async fn distributor(self) -> Result<Started> {
         let Environment { gossip, ring, clock, .. } = self.environment.clone();
         let monitor = self.monitor(Work::Pushes, &[Dependency::Gossip, Dependency::Ingesters]);
+        let mut registry = Registry::default();
         let distributor = Distributor::new(DistributorParts {
             workers: Workers::new(WORKERS),
             id: self.role.id(),
@@ -117,14 +118,16 @@ impl Start {
             healthy_distributors: Arc::new(|| 1),
             ingesters: self.watched_ingesters(monitor.as_ref()),
             remote_timeout: Duration::from_secs(1),
+            quorum_only_zone: self.environment.scenario.sends_quorum_only.then(|| self.role.ring_zone().to_owned()),
             body_bytes_max: 1 << 20,
             elasticsearch_labels: Vec::new(),
             retention_enabled: true,
             replication_factor: ring.replication_factor,
             memory: Memory::unlimited(),
             clock,
-            registry: &mut Registry::default(),
+            registry: &mut registry,
         });
+        self.environment.coverage.watch(registry);
         Ok(Started { monitor, ..Started::serving(distributor.router()) })
     }
 

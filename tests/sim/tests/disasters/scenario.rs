@@ -61,6 +61,8 @@ pub(crate) struct Scenario {
     pub(crate) zones: usize,
     /// Whether replicas go to distinct zones of ingesters. These share one network.
     pub(crate) is_zone_aware: bool,
+    /// `distributor.send_quorum_only`. With replicas, it implies zone awareness.
+    pub(crate) sends_quorum_only: bool,
     pub(crate) heartbeat_timeout: Duration,
     /// The compactors' grace period.
     pub(crate) grace: Duration,
@@ -138,6 +140,7 @@ impl Scenario {
             peers: 2,
             zones: 1,
             is_zone_aware: false,
+            sends_quorum_only: seed % 2 == 1,
             heartbeat_timeout: Duration::from_secs(4),
             grace: crate::environment::GRACE,
             has_mistaken_rule: false,

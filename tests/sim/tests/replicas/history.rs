@@ -50,6 +50,8 @@ struct History {
     ring: [ReplicaId; 3],
     /// The number of replicas that have acknowledged each frame.
     acknowledgements: BTreeMap<FrameId, usize>,
+    /// The frames that lack their quorum, and whose last replica has not been called.
+    spares: BTreeMap<FrameId, Frame>,
     next_line: Line,
     due: BTreeSet<Line>,
     reads: Vec<Read>,
@@ -67,6 +69,7 @@ pub(crate) fn run(seed: u64, variant: Variant, count: usize) -> Result<u64, Stri
         messages: Vec::new(),
         ring: [0, 1, 2].map(replica),
         acknowledgements: BTreeMap::new(),
+        spares: BTreeMap::new(),
         next_line: 0,
         due: BTreeSet::new(),
         reads: Vec::new(),
@@ -124,7 +127,16 @@ impl History {
         }
         let id = FrameId(self.now_ms.into());
         let frame = Frame { id, replicas: self.ring, lines: [self.next_line, self.next_line + 1] };
-        self.messages.extend(self.ring.map(|to| Message::Push { to: to.0 as usize, frame }));
+        self.messages.extend(self.ring[..2].iter().map(|to| Message::Push { to: to.0 as usize, frame }));
+        self.spares.insert(id, frame);
+        if !self.variant.has_spares() {
+            self.call_spare(id);
+        }
+    }
+
+    fn call_spare(&mut self, id: FrameId) {
+        let spare = self.spares.remove(&id);
+        self.messages.extend(spare.map(|frame| Message::Push { to: frame.replicas[2].0 as usize, frame }));
     }
 
     fn crash(&mut self, number: usize) {
@@ -156,6 +168,9 @@ impl History {
     }
 
     fn deliver(&mut self, is_faulty: bool) {
+        if is_faulty && let Some(&late) = self.spares.keys().next() {
+            self.call_spare(late);
+        }
         if self.messages.is_empty() {
             return;
         }
@@ -182,17 +197,20 @@ impl History {
     fn store(&mut self, number: usize, frame: Frame, is_faulty: bool) {
         let ingester = &mut self.ingesters[number];
         if !ingester.is_up || (is_faulty && self.random.random_bool(0.7)) {
-            return;
+            return self.call_spare(frame.id);
         }
         if is_faulty {
-            return ingester.push_at_stream_limit(frame);
+            ingester.push_at_stream_limit(frame);
+            return self.call_spare(frame.id);
         }
         if self.variant != Variant::ReplicasByRing || self.ring.contains(&replica(number)) {
             ingester.push(frame, self.now_ms);
         }
         let acknowledgements = self.acknowledgements.entry(frame.id).or_default();
         *acknowledgements += 1;
-        if *acknowledgements == 2 {
+        let quorum = if self.variant == Variant::OneCopy { 1 } else { 2 };
+        if *acknowledgements == quorum {
+            self.spares.remove(&frame.id);
             self.due.extend(frame.lines);
         }
     }

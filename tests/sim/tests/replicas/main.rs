@@ -26,13 +26,19 @@ const CAUGHT_MIN: usize = 3;
 
 #[test]
 fn every_answer_has_each_acknowledged_line_once() {
-    for (ingesters, histories) in [(4, HISTORIES), (9, HISTORIES / 3)] {
+    for (variant, ingesters, histories) in [
+        (Variant::Protocol, 4, HISTORIES),
+        (Variant::Protocol, 9, HISTORIES / 3),
+        (Variant::QuorumOnly, 4, HISTORIES / 2),
+        (Variant::QuorumOnly, 9, HISTORIES / 6),
+    ] {
         let seeds = skald_effort::seeds(histories);
         let histories = seeds.end - seeds.start;
         let mut answers = 0;
         for seed in seeds {
-            let answered = history::run(seed, Variant::Protocol, ingesters);
-            answers += answered.unwrap_or_else(|error| panic!("seed {seed} with {ingesters} ingesters: {error}"));
+            let answered = history::run(seed, variant, ingesters);
+            answers +=
+                answered.unwrap_or_else(|error| panic!("{variant:?}, seed {seed} with {ingesters} ingesters: {error}"));
         }
         assert!(answers > histories * 10, "only {answers} reads of {ingesters} ingesters were answered");
     }
@@ -51,7 +57,8 @@ fn broken_variants_are_caught() {
 /// Seeds whose histories have caught `variant`.
 fn recorded_seeds(variant: Variant) -> [u64; CAUGHT_MIN] {
     match variant {
-        Variant::Protocol => unreachable!("it is not broken"),
+        Variant::Protocol | Variant::QuorumOnly => unreachable!("it is not broken"),
+        Variant::OneCopy => [0, 1, 2],
         Variant::Watermark => [14, 30, 39],
         Variant::ReceiptForRefused => [0, 1, 2],
         Variant::CoveredByFirstPart => [0, 2, 3],

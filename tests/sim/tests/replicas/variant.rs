@@ -3,6 +3,10 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Variant {
     Protocol,
+    /// The protocol with `distributor.send_quorum_only`: the last replica gets a frame if another fails or is late.
+    QuorumOnly,
+    /// The same, but a frame is acknowledged from one copy.
+    OneCopy,
     /// A standby drops all frames of an owner up to the newest that it has committed.
     Watermark,
     /// An owner confirms a frame of which it refused a stream.
@@ -26,7 +30,8 @@ pub(crate) enum Variant {
 }
 
 impl Variant {
-    pub(crate) const BROKEN: [Self; 10] = [
+    pub(crate) const BROKEN: [Self; 11] = [
+        Self::OneCopy,
         Self::Watermark,
         Self::ReceiptForRefused,
         Self::CoveredByFirstPart,
@@ -38,4 +43,8 @@ impl Variant {
         Self::DeduplicateByFrame,
         Self::AddViewToMemory,
     ];
+
+    pub(crate) fn has_spares(self) -> bool {
+        matches!(self, Self::QuorumOnly | Self::OneCopy)
+    }
 }

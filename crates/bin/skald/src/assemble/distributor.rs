@@ -41,6 +41,8 @@ pub(super) async fn get_or_start(process: &mut Process) -> Result<Arc<Distributo
         let index = view.members().iter().position(|member| member.instance.id == own.identity.id);
         index.map_or_else(RingPosition::default, |index| RingPosition { index, count: view.members().len() })
     });
+    let zone = &shared.config.ingester.lifecycler.availability_zone;
+    let quorum_only_zone = (shared.config.distributor.send_quorum_only && !zone.is_empty()).then(|| zone.clone());
     let distributor = process.metrics.register(|registry| {
         Distributor::new(DistributorParts {
             id: shared.identity.id.clone(),
@@ -50,6 +52,7 @@ pub(super) async fn get_or_start(process: &mut Process) -> Result<Arc<Distributo
             ring_position,
             ingesters: shared.watched_ingesters(),
             remote_timeout: INGESTER_TIMEOUT,
+            quorum_only_zone,
             body_bytes_max: shared.config.distributor.max_recv_msg_size.as_usize(),
             elasticsearch_labels: shared.config.distributor.elasticsearch_labels.clone(),
             retention_enabled: shared.config.compactor.retention_enabled,

@@ -19,6 +19,10 @@ pub struct DistributorConfig {
     /// Default `true`. Replicated pushes always travel as compressed frames. The value `false` has no effect, and causes
     /// a warning.
     pub send_frames: bool,
+    /// Default `false`. If true, a line goes only to a quorum of its replicas, and to the others if one of those fails
+    /// or is late. With replication factor 3, that halves the traffic of pushes between zones, but two lost volumes then
+    /// lose unflushed lines. It needs `common.ring.zone_awareness_enabled`, and the zone of the distributor.
+    pub send_quorum_only: bool,
 }
 
 /// The default of [`DistributorConfig::elasticsearch_labels`]: ECS fields with few values, and their equivalents in
@@ -46,6 +50,7 @@ impl Default for DistributorConfig {
             max_recv_msg_size: ByteSize::mib(100),
             elasticsearch_labels: ELASTICSEARCH_LABELS.map(str::to_owned).to_vec(),
             send_frames: true,
+            send_quorum_only: false,
         }
     }
 }

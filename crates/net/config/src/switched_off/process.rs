@@ -3,7 +3,7 @@
 use skald_model::NO_AUTH_TENANT;
 
 use super::{Found, WITHOUT_RETENTION, WITHOUT_TENANTS};
-use crate::{Config, KafkaFormat, SyslogProtocol};
+use crate::{Config, KafkaFormat, Role, SyslogProtocol};
 
 pub(super) fn check(found: &mut Found<'_>, config: &Config) {
     if !config.auth_enabled {
@@ -51,8 +51,23 @@ pub(super) fn check(found: &mut Found<'_>, config: &Config) {
             off!(found, path, listener, [timezone], "while use_incoming_timestamp is false");
         }
     }
+    quorum_only(found, config);
     tls(found, config);
     kafka(found, config);
+}
+
+fn quorum_only(found: &mut Found<'_>, config: &Config) {
+    let sends_pushes = config.roles().iter().any(|role| matches!(role, Role::Distributor | Role::Kafka));
+    let reason = if config.common.replication_factor == 1 {
+        "while common.replication_factor is 1"
+    } else if !config.common.ring.zone_awareness_enabled {
+        "while common.ring.zone_awareness_enabled is false"
+    } else if sends_pushes && config.ingester.lifecycler.availability_zone.is_empty() {
+        "in a process without a zone: set common.ring.instance_availability_zone"
+    } else {
+        return;
+    };
+    off!(found, "distributor.", &config.distributor, [send_quorum_only], reason);
 }
 
 fn tls(found: &mut Found<'_>, config: &Config) {

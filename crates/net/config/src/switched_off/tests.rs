@@ -14,6 +14,10 @@ cancel_period compactor: {delete_request_cancel_period: 1h, retention_enabled: <
 segment_format compactor: {segment_format: <1|2>}
 segment_format compactor: {segment_format: <1|0>}
 send_frames distributor: {send_frames: <false|true>}
+send_quorum_only {distributor: {send_quorum_only: true}, memberlist: {join_members: [a]}, common: {replication_factor: <1|3>, ring: {zone_awareness_enabled: true, instance_availability_zone: a}}}
+send_quorum_only {distributor: {send_quorum_only: true}, memberlist: {join_members: [a]}, common: {replication_factor: 3, ring: {zone_awareness_enabled: <false|true>, instance_availability_zone: a}}}
+send_quorum_only {target: distributor, distributor: {send_quorum_only: true}, memberlist: {join_members: [a]}, common: {replication_factor: 3, ring: {zone_awareness_enabled: true, instance_availability_zone: '<|a>'}}}
+send_quorum_only {target: <distributor|compactor>, distributor: {send_quorum_only: true}, memberlist: {join_members: [a]}, common: {replication_factor: 3, ring: {zone_awareness_enabled: true}}}
 wildcard_enabled {auth_enabled: <false|true>, querier: {multi_tenant_wildcard_enabled: true}}
 queries_enabled {auth_enabled: <false|true>, querier: {multi_tenant_queries_enabled: true}}
 interface_names common: {instance_interface_names: [a], instance_addr: '<127.0.0.1|>'}

@@ -10,12 +10,14 @@
 //! its retry are then duplicates.
 //!
 //! `plan` places the batches and chooses their owners, avoiding those in `failures`. `request` makes frames of them,
-//! and `quorums` counts the responses.
+//! and `quorums` counts the responses. With `distributor.send_quorum_only`, `spares` holds back the requests to the
+//! replicas beyond a quorum.
 
 mod failures;
 mod plan;
 mod quorums;
 mod request;
+mod spares;
 mod stragglers;
 
 use std::{pin::pin, sync::Arc, time::Duration};
@@ -26,16 +28,19 @@ use skald_ring::RingView;
 use skald_wire::{
     RpcError,
     api::{ClientFactory, IngesterApi},
-    pb,
 };
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot},
+    time::Instant,
+};
 
 use crate::{admission::PlacedBatch, report::Metrics};
-use failures::Failures;
-use plan::{Assignment, Plan};
+use failures::{Failures, Suspects};
+use plan::Plan;
 use quorums::Quorums;
 pub(super) use quorums::{Outcome, RejectedStreams, ReplicateError};
-use request::{Content, Request};
+use request::{Call, Content, Request, Response};
+use spares::Spares;
 use stragglers::Stragglers;
 
 /// Limit on the bytes in flight to ingesters, counted once per replica. At the limit, pushes wait and then fail with
@@ -55,6 +60,7 @@ pub(crate) struct Replicator {
     failures: Arc<Failures>,
     timeout: Duration,
     distributor: String,
+    quorum_only_zone: Option<Arc<str>>,
     budget: Arc<Semaphore>,
     stragglers: Arc<Stragglers>,
     metrics: Arc<Metrics>,
@@ -76,12 +82,6 @@ impl Push {
     }
 }
 
-/// Response of one ingester.
-struct Response {
-    assignment: usize,
-    outcome: Result<pb::PushOutcome, RpcError>,
-}
-
 impl Replicator {
     pub(crate) fn new(
         clients: ClientFactory<dyn IngesterApi>,
@@ -94,10 +94,16 @@ impl Replicator {
             failures: Arc::default(),
             timeout,
             distributor,
+            quorum_only_zone: None,
             budget: Arc::new(Semaphore::new(BACKGROUND_BYTES_MAX)),
             stragglers: Arc::new(Stragglers::new(BACKGROUND_BYTES_MAX / 2)),
             metrics,
         }
+    }
+
+    /// With the distributor's `zone`, sends a stream only to a quorum of its replicas, unless the others are needed.
+    pub(crate) fn with_quorum_only(self, zone: Option<&str>) -> Self {
+        Self { quorum_only_zone: zone.map(Arc::from), ..self }
     }
 
     /// Stores `batches` on their replicas in `view`. Returns the rejected streams, once all others are stored.
@@ -130,7 +136,8 @@ impl Replicator {
     /// Stores `pushes` with one request for each ingester, and gives each push its own outcome.
     pub(super) async fn replicate_together(&self, view: &RingView, tenant: &TenantId, pushes: Vec<Push>) {
         let Some(number) = pushes.first().map(|push| push.number) else { return };
-        let (mut plan, mut quorums, mut batches) = (Plan::default(), Quorums::default(), Vec::new());
+        let mut plan = Plan::new(self.quorum_only_zone.clone());
+        let (mut quorums, mut batches) = (Quorums::default(), Vec::new());
         let suspects = self.failures.suspects();
         for push in pushes {
             match plan.add_push(view, &push.batches, &suspects) {
@@ -151,24 +158,73 @@ impl Replicator {
             Content::batches(&plan, &batches)
         };
         drop(batches);
-        let (responses, mut receiver) = mpsc::channel(contents.len().max(1));
-        for (index, content) in contents.into_iter().enumerate() {
-            let request = Request { tenant: tenant.clone(), id: id.clone(), content };
-            match self.reserve(&request).await {
-                Ok(permit) => self.send(index, &plan.assignments[index], request, permit, responses.clone()),
-                Err(error) => return quorums.fail(&error),
-            }
-        }
-        drop(responses);
-        while !quorums.are_decided()
-            && let Some(Response { assignment, outcome }) = receiver.recv().await
-        {
-            quorums.count(&plan, &plan.assignments[assignment], &outcome);
+        let requests = contents.into_iter().map(|content| Request { tenant: tenant.clone(), id: id.clone(), content });
+        if let Err(error) = self.call(&plan, &suspects, requests.collect(), &mut quorums).await {
+            quorums.fail(&error);
         }
     }
 
-    async fn reserve(&self, request: &Request) -> Result<OwnedSemaphorePermit, ReplicateError> {
-        let permits = request.content.bytes().clamp(1, BACKGROUND_BYTES_MAX) as u32;
+    /// Sends the `requests`, one for each assignment of `plan`, and counts the responses until `quorums` are decided.
+    async fn call(
+        &self,
+        plan: &Plan,
+        suspects: &Suspects,
+        requests: Vec<Request>,
+        quorums: &mut Quorums,
+    ) -> Result<(), ReplicateError> {
+        let (responses, mut receiver) = mpsc::channel(requests.len().max(1));
+        let (held, first): (Vec<_>, Vec<_>) =
+            requests.into_iter().enumerate().partition(|(index, _)| plan.assignments[*index].is_spare);
+        let largest = first.iter().map(|(_, request)| request.content.bytes()).max().unwrap_or(0);
+        let late_after = (!held.is_empty()).then(|| spares::late_after(largest, self.timeout));
+        for (assignment, request) in first {
+            let permit = self.reserve(request.content.bytes()).await?;
+            let responses = responses.clone();
+            self.send(plan, Call { assignment, request, permit, responses, timeout: self.timeout, late_after });
+        }
+        // The channel must close once no call can answer any more, so only the spares keep a sender.
+        let mut spares = match late_after {
+            Some(late_after) => {
+                let permit = self.reserve(held.iter().map(|(_, request)| request.content.bytes()).sum()).await?;
+                let deadline = Instant::now() + self.timeout;
+                Some(Spares { requests: held, permit, responses, deadline, late_after })
+            }
+            None => {
+                drop(responses);
+                None
+            }
+        };
+        let late_at = Instant::now() + late_after.unwrap_or_default();
+        while !quorums.are_decided() {
+            if let Some(waiting) = &mut spares {
+                let is_late = Instant::now() >= late_at && receiver.is_empty();
+                let is_needed = |index: usize| {
+                    let spare = &plan.assignments[index];
+                    plan.involves(spare, suspects) || quorums.need(plan, spare, is_late)
+                };
+                for call in waiting.take(is_needed) {
+                    self.metrics.spare_calls.inc();
+                    self.send(plan, call);
+                }
+                spares.take_if(|_| is_late);
+            }
+            let response = match spares {
+                Some(_) => tokio::time::timeout_at(late_at, receiver.recv()).await,
+                None => Ok(receiver.recv().await),
+            };
+            match response {
+                Ok(Some(Response { assignment, outcome })) => {
+                    quorums.count(plan, &plan.assignments[assignment], &outcome)
+                }
+                Ok(None) => break,
+                Err(_late) => {}
+            }
+        }
+        Ok(())
+    }
+
+    async fn reserve(&self, bytes: usize) -> Result<OwnedSemaphorePermit, ReplicateError> {
+        let permits = bytes.clamp(1, BACKGROUND_BYTES_MAX) as u32;
         let permit = Arc::clone(&self.budget).acquire_many_owned(permits);
         match tokio::time::timeout(RESERVE_TIMEOUT, permit).await {
             Ok(acquired) => Ok(acquired.expect("the semaphore is never closed")),
@@ -177,22 +233,16 @@ impl Replicator {
     }
 
     /// Spawns one request. The task owns its data, so it can outlive the push.
-    fn send(
-        &self,
-        index: usize,
-        assignment: &Assignment,
-        request: Request,
-        permit: OwnedSemaphorePermit,
-        responses: mpsc::Sender<Response>,
-    ) {
+    fn send(&self, plan: &Plan, call: Call) {
+        let Call { assignment: index, request, permit, responses, timeout, late_after } = call;
+        let assignment = &plan.assignments[index];
         let client = (self.clients)(&assignment.instance);
-        let timeout = self.timeout;
         let metrics = Arc::clone(&self.metrics);
         let failures = Arc::clone(&self.failures);
         let instance = Arc::clone(&assignment.instance);
         let stragglers = Arc::clone(&self.stragglers);
         tokio::spawn(skald_server::in_current_request(async move {
-            let replica = ReplicaId::of(&instance.id);
+            let (replica, began) = (ReplicaId::of(&instance.id), Instant::now());
             let mut call = pin!(async {
                 let outcome = tokio::time::timeout(timeout, request.send(&*client)).await;
                 let late =
@@ -210,6 +260,7 @@ impl Replicator {
             };
             metrics.append(&instance.addr, outcome.as_ref().err());
             failures.record(replica, outcome.as_ref().err());
+            failures.record_lateness(replica, late_after.is_some_and(|after| began.elapsed() > after));
             let _ = responses.send(Response { assignment: index, outcome }).await;
             drop(permit);
         }));

@@ -83,6 +83,8 @@ pub(crate) struct Metrics {
     pub(crate) backlog_waiting: Gauge,
     /// Frames, each counted once for all its replicas.
     pub(crate) frames: Counter,
+    /// Calls that `distributor.send_quorum_only` could not save.
+    pub(crate) spare_calls: Counter,
     appends: ExpiringFamily<IngesterLabels, Counter>,
     append_failures: ExpiringFamily<IngesterLabels, Counter>,
     append_timeouts: ExpiringFamily<IngesterLabels, Counter>,
@@ -159,6 +161,10 @@ impl Metrics {
             backlog_waiting: registry
                 .metric("skald_distributor_backlog_waiting_pushes", "Pushes of backlog that are waiting"),
             frames: registry.metric("skald_distributor_frames", "Frames that were compressed for ingesters"),
+            spare_calls: registry.metric(
+                "skald_distributor_spare_calls",
+                "Calls to replicas beyond the quorum that distributor.send_quorum_only could not save",
+            ),
             appends: registry.add("loki_distributor_ingester_appends", "Calls to ingesters", ingesters.family()),
             append_failures: registry.add(
                 "loki_distributor_ingester_append_failures",

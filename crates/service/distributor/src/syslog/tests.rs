@@ -75,6 +75,7 @@ impl World {
                 move |member| if is_broken.load(Ordering::Relaxed) { broken(member) } else { healthy(member) },
             ),
             remote_timeout: Duration::from_mins(1),
+            quorum_only_zone: None,
             body_bytes_max: 1000,
             elasticsearch_labels: Vec::new(),
             retention_enabled: false,

@@ -126,16 +126,24 @@ pub(crate) fn ingesters<const N: usize>(behaviours: [Behaviour; N]) -> (ClientFa
 
 /// A ring of the first `count` ingesters.
 pub(crate) fn ring(count: usize) -> RingView {
+    ring_with(count, &RingConfig::default())
+}
+
+/// Like [`ring`]. With zone awareness, the ingesters take turns in as many zones as there are replicas.
+pub(crate) fn ring_with(count: usize, config: &RingConfig) -> RingView {
     let mut rings = Rings::new();
     for i in 0..count {
         let mut instance = Instance::new(INGESTER_RING, &format!("ingester-{i}"), &address(i));
         instance.state = State::Active;
+        if config.zone_awareness {
+            instance.zone = format!("zone-{}", i % config.replication_factor);
+        }
         instance.registered_ms = 1;
         instance.protocol = skald_ring::PROTOCOL;
         instance.heartbeat_ms = 1000;
         rings.update(INGESTER_RING, instance, 1000).expect("valid instance");
     }
-    RingView::new(&rings, INGESTER_RING, 1000, &RingConfig::default())
+    RingView::new(&rings, INGESTER_RING, 1000, config)
 }
 
 fn address(ingester: usize) -> String {

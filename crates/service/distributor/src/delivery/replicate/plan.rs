@@ -11,6 +11,8 @@ use crate::admission::PlacedBatch;
 /// The assignment of batches to ingesters.
 #[derive(Default)]
 pub(super) struct Plan {
+    /// The distributor's zone, if the replicas beyond a quorum are spares.
+    quorum_only_zone: Option<Arc<str>>,
     pub(super) groups: Vec<Group>,
     pub(super) assignments: Vec<Assignment>,
     /// One for each batch.
@@ -32,9 +34,16 @@ pub(super) struct Assignment {
     pub(super) instance: Arc<Instance>,
     /// Indexes into [`Plan::groups`].
     pub(super) groups: Vec<usize>,
+    /// A spare is called only if the other replicas of one of its groups may miss their quorum.
+    pub(super) is_spare: bool,
 }
 
 impl Plan {
+    /// Returns an empty plan. With a zone, a group goes at once only to a quorum: its owner, and first the standby there.
+    pub(super) fn new(quorum_only_zone: Option<Arc<str>>) -> Self {
+        Self { quorum_only_zone, ..Self::default() }
+    }
+
     /// Places the `batches` of one more push in `view`. The owner of each is its first replica that is not failing.
     ///
     /// # Errors
@@ -49,7 +58,7 @@ impl Plan {
         let sets = batches.iter().map(|placed| view.replicas_despite(placed.token, fails));
         let mut replicas: Vec<ReplicaId> = Vec::new();
         let mut key: Vec<ReplicaId> = Vec::new();
-        for set in sets.collect::<Result<Vec<_>, _>>()? {
+        for mut set in sets.collect::<Result<Vec<_>, _>>()? {
             let index = self.trackers.len();
             self.trackers.push(set.tracker());
             replicas.clear();
@@ -60,10 +69,20 @@ impl Plan {
             key[1..].sort_unstable();
             if let Some(&group) = self.group_numbers.get(&key) {
                 self.groups[group].batches.push(index);
-            } else {
-                self.group_numbers.insert(key.clone(), self.groups.len());
-                self.add(Group { replicas: replicas.clone(), batches: vec![index] }, &set.targets);
+                continue;
             }
+            self.group_numbers.insert(key.clone(), self.groups.len());
+            let mut called = set.targets.len();
+            if let Some(zone) = self.quorum_only_zone.as_deref().filter(|_| view.config().zone_awareness) {
+                // A standby turns to the replicas before it in the frame, so the spares, which may lack it, come last.
+                set.targets.sort_by_key(|instance| {
+                    let replica = ReplicaId::of(&instance.id);
+                    (replica != key[0], suspects.failing.contains(&replica), *instance.zone != *zone)
+                });
+                replicas = set.targets.iter().map(|instance| ReplicaId::of(&instance.id)).collect();
+                called = set.quorum;
+            }
+            self.add(Group { replicas: replicas.clone(), batches: vec![index] }, &set.targets, called);
         }
         Ok(())
     }
@@ -76,7 +95,8 @@ impl Plan {
         for instance in view.members().iter().filter(|member| member.takes_writes()).map(|member| &member.instance) {
             let is_called = self.assignments.iter().any(|assignment| Arc::ptr_eq(&assignment.instance, instance));
             if !is_called && suspects.to_probe.contains(&ReplicaId::of(&instance.id)) {
-                self.assignments.push(Assignment { instance: Arc::clone(instance), groups: Vec::new() });
+                let instance = Arc::clone(instance);
+                self.assignments.push(Assignment { instance, groups: Vec::new(), is_spare: false });
             }
         }
     }
@@ -86,13 +106,24 @@ impl Plan {
         assignment.groups.iter().flat_map(move |&group| self.groups[group].batches.iter().copied())
     }
 
-    fn add(&mut self, group: Group, targets: &[Arc<Instance>]) {
+    /// True if a group of `assignment` has a replica whose calls have recently failed or been late.
+    pub(super) fn involves(&self, assignment: &Assignment, suspects: &Suspects) -> bool {
+        let mut replicas = assignment.groups.iter().flat_map(|&group| &self.groups[group].replicas);
+        replicas.any(|replica| suspects.all.contains(replica) || suspects.slow.contains(replica))
+    }
+
+    /// The `targets` after the first `called` are spares.
+    fn add(&mut self, group: Group, targets: &[Arc<Instance>], called: usize) {
         let index = self.groups.len();
         self.groups.push(group);
-        for instance in targets {
-            match self.assignments.iter_mut().find(|assignment| Arc::ptr_eq(&assignment.instance, instance)) {
+        for (place, instance) in targets.iter().enumerate() {
+            let is_spare = place >= called;
+            let mut assignments = self.assignments.iter_mut();
+            match assignments.find(|it| it.is_spare == is_spare && Arc::ptr_eq(&it.instance, instance)) {
                 Some(assignment) => assignment.groups.push(index),
-                None => self.assignments.push(Assignment { instance: Arc::clone(instance), groups: vec![index] }),
+                None => {
+                    self.assignments.push(Assignment { instance: Arc::clone(instance), groups: vec![index], is_spare })
+                }
             }
         }
     }

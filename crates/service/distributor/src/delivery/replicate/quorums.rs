@@ -82,6 +82,14 @@ impl Quorums {
         self.pushes.iter().all(|push| push.outcome.is_none())
     }
 
+    /// True if the `spare` has an undecided stream that another replica has not stored, or that `is_late`.
+    pub(super) fn need(&self, plan: &Plan, spare: &Assignment, is_late: bool) -> bool {
+        plan.batches_of(spare).map(|index| &self.streams[index]).any(|stream| {
+            stream.tracker.progress() == Progress::Pending
+                && (is_late || stream.has_failure || stream.rejection.is_some())
+        })
+    }
+
     /// Fails the undecided pushes.
     pub(super) fn fail(&mut self, error: &ReplicateError) {
         self.pushes.iter_mut().for_each(|push| push.decide(Err(error.clone())));

@@ -1,10 +1,13 @@
 //! The request to one ingester, with frames or with plain batches.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use skald_model::{BatchId, StreamBatch, TenantId};
 use skald_replica::{Frame, FrameId, ReplicaId};
 use skald_runtime::blocking;
 use skald_wire::{RpcError, api::IngesterApi, pb};
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 use super::plan::Plan;
 use crate::admission::PlacedBatch;
@@ -18,6 +21,25 @@ pub(super) struct Request {
     pub(super) tenant: TenantId,
     pub(super) id: BatchId,
     pub(super) content: Content,
+}
+
+/// A request that is ready to be sent.
+pub(super) struct Call {
+    /// Index into [`Plan::assignments`].
+    pub(super) assignment: usize,
+    pub(super) request: Request,
+    /// Its share of the bytes in flight.
+    pub(super) permit: OwnedSemaphorePermit,
+    pub(super) responses: mpsc::Sender<Response>,
+    pub(super) timeout: Duration,
+    /// The time after which the spares of its push are due, if it has any.
+    pub(super) late_after: Option<Duration>,
+}
+
+/// Response of one ingester.
+pub(super) struct Response {
+    pub(super) assignment: usize,
+    pub(super) outcome: Result<pb::PushOutcome, RpcError>,
 }
 
 /// The form in which the rows travel.

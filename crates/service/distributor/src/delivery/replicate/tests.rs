@@ -9,10 +9,10 @@ use skald_model::{Labels, StreamBatchBuilder, Timestamp};
 
 use skald_ring::{RingError, stream_token};
 
-use super::{failures::Suspects, *};
+use super::*;
 use crate::tests::fakes::{Behaviour, ingesters, ring};
 
-fn batch(app: &str) -> PlacedBatch {
+pub(super) fn batch(app: &str) -> PlacedBatch {
     let mut builder = StreamBatchBuilder::with_capacity(8);
     builder.push(Timestamp(1), b"line", []);
     let batch = builder.finish(&Labels::from_pairs([("app", app)]), 1).expect("has a row");
@@ -147,7 +147,7 @@ async fn each_replica_gets_a_batch_in_a_frame_that_names_its_first_working_repli
     {
         let view = ring(ingesters);
         let (mut plan, suspects) = (Plan::default(), vec![ReplicaId::of(failing)]);
-        plan.add_push(&view, &batches, &Suspects { failing: suspects.clone(), all: suspects, to_probe: Vec::new() })
+        plan.add_push(&view, &batches, &Suspects { failing: suspects.clone(), all: suspects, ..Suspects::default() })
             .unwrap();
         assert_eq!(plan.groups.len(), frames);
         let mut copies = vec![0; batches.len()];
