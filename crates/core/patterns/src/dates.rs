@@ -11,9 +11,24 @@ const NAMES: [&[u8]; 19] = [
 
 /// Returns whether `word` names a month, a day or a half of the day. In lower case, `may` and `sat` are prose.
 pub(crate) fn is_word(word: &[u8]) -> bool {
-    let is_name =
-        |name: &&[u8]| name[0] == word[0] && [&name[..3], name].iter().any(|it| it.eq_ignore_ascii_case(word));
-    word.first().is_some_and(u8::is_ascii_uppercase) && (matches!(word, b"AM" | b"PM") || NAMES.iter().any(is_name))
+    let Some(start) = word.first_chunk() else { return matches!(word, b"AM" | b"PM") };
+    let is_name = |name: &&[u8]| [&name[..3], name].iter().any(|it| it.eq_ignore_ascii_case(word));
+    STARTS.contains(&start_of(start)) && NAMES.iter().any(is_name)
+}
+
+/// The first letters of [`NAMES`] as numbers, which rule out most words at once.
+const STARTS: [u32; NAMES.len()] = {
+    let (mut starts, mut at) = ([0; _], 0);
+    while at < NAMES.len() {
+        starts[at] = start_of(&[NAMES[at][0], NAMES[at][1], NAMES[at][2]]);
+        at += 1;
+    }
+    starts
+};
+
+/// Only the first letter keeps its case.
+const fn start_of(&[first, second, third]: &[u8; 3]) -> u32 {
+    u32::from_le_bytes([first, second | 0x20, third | 0x20, 0])
 }
 
 /// Marks the tokens of dates in `gaps`. A date and the gaps that follow it become one, because days are padded with

@@ -6,7 +6,7 @@
 use std::{collections::HashMap, ops::Range};
 
 use rapidhash::fast::RandomState;
-use skald_model::masks;
+use skald_model::masks::{self, BLOCK};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::{
@@ -58,15 +58,30 @@ impl MaskedLines {
 
 /// Returns all tokens of a line, however many. A colour code is one sign, so that the word after it has no digits.
 pub(crate) fn all_tokens(mut rest: &[u8]) -> impl Iterator<Item = Token<'_>> {
-    std::iter::from_fn(move || {
-        let code = rest.strip_prefix(b"\x1b[").and_then(|code| {
-            let len = code.iter().take_while(|byte| matches!(byte, b'0'..=b'9' | b';')).count();
-            (code.get(len) == Some(&b'm')).then(|| Token { text: &rest[..len + 3], kind: Kind::Sign, varies: false })
-        });
-        let token = code.or_else(|| first_token(rest))?;
-        rest = &rest[token.text.len()..];
-        Some(token)
-    })
+    std::iter::from_fn(
+        #[inline(always)]
+        move || {
+            let token = match colour_code(rest) {
+                Some(text) => Token { text, kind: Kind::Sign, varies: false },
+                None => first_token(rest)?,
+            };
+            rest = &rest[token.text.len()..];
+            Some(token)
+        },
+    )
+}
+
+fn colour_code(text: &[u8]) -> Option<&[u8]> {
+    let code = text.strip_prefix(b"\x1b[")?;
+    let len = code.iter().take_while(|byte| matches!(byte, b'0'..=b'9' | b';')).count();
+    (code.get(len) == Some(&b'm')).then(|| &text[..len + 3])
+}
+
+/// Returns true only if one of [`all_tokens`] starts `at` this byte of `line`, so that those before it need not be read.
+pub(crate) fn starts_token(line: &[u8], at: usize) -> bool {
+    let Some(&[last, next]) = line.get(at.wrapping_sub(1)..=at) else { return false };
+    let may_go_on = is_in_word(last) || matches!(last, b':' | b';' | b'[' | 0x1b);
+    !may_go_on && !next.is_ascii_whitespace()
 }
 
 fn mask(line: &[u8], out: &mut Vec<u8>) {
@@ -74,60 +89,110 @@ fn mask(line: &[u8], out: &mut Vec<u8>) {
     // The end of the last value. And the start in `out` of the values that have only separators between them, and whether
     // one of these is a time of day or an address.
     let (mut done, mut run) = (0, None);
-    // The colons in and between the last values that only colons join. A time has two, and so has an IPv6 or MAC address.
+    // The colons between the last values that only colons join. A time has two, and so has an IPv6 or MAC address.
     let mut colons = 0;
-    each_value(line, |value| {
-        let (between, text) = (&line[done..value.start], &line[value.clone()]);
-        done = value.end;
-        out.extend_from_slice(between);
-        run = run.filter(|_| between.iter().all(|byte| byte.is_ascii_whitespace() || b"/,:+".contains(byte)));
-        let follows_colon = run.is_some() && matches!(between, b":" | b"::");
-        colons = if follows_colon { colons + between.len() } else { 0 };
-        colons += text.iter().filter(|&&byte| byte == b':').count();
-        let (start, has_time) = run.get_or_insert((out.len(), false));
-        *has_time = *has_time || colons >= 2;
-        if *has_time {
-            // A skeleton has one value for a date with its time.
-            out.truncate(*start);
-        } else if follows_colon {
-            // A colon joins two tokens only if the second begins with a digit, which is chance in an identifier.
-            out.truncate(out.len() - MASK.len() - 1);
-        }
-        out.extend_from_slice(MASK);
-    });
+    each_value(
+        line,
+        #[inline(always)]
+        |value| {
+            let between = &line[done..value.start];
+            done = value.end;
+            out.extend_from_slice(between);
+            let is_separator = |byte: &u8| matches!(byte, b'/' | b',' | b':' | b'+') || byte.is_ascii_whitespace();
+            run = run.filter(|_| between.iter().all(is_separator));
+            let follows_colon = run.is_some() && matches!(between, b":" | b"::");
+            colons = if follows_colon { colons + between.len() } else { 0 };
+            let (start, has_time) = run.get_or_insert((out.len(), false));
+            *has_time = *has_time || colons >= 2;
+            if *has_time {
+                // A skeleton has one value for a date with its time.
+                out.truncate(*start);
+            } else if follows_colon {
+                // A port, or the digits of a checksum, belong to the value before the colon.
+                out.truncate(out.len() - MASK.len() - 1);
+            }
+            out.extend_from_slice(MASK);
+        },
+    );
     out.extend_from_slice(&line[done..]);
 }
 
-/// Calls `visit` with the position of each value. A comparison spends most of its time here, so only the words with a
-/// telling byte become tokens.
+/// Calls `visit` with the position of each value, or of its parts between colons. A comparison spends much of its time
+/// here, so words are found a block at a time, and only those that may be values are looked at.
 fn each_value(line: &[u8], mut visit: impl FnMut(Range<usize>)) {
-    let mut at = 0usize;
+    // The end of the tokens that were read one by one, and the start of the word that reaches into the block.
+    let (mut read, mut open_start, mut last_hex) = (0, 0, 0);
+    let [mut of_values, mut of_candidates, mut of_unusual] = [WordEnds::default(); 3];
     masks::for_each_block(line, 0, |offset, block| {
-        let hex = masks::mask(block, |byte| byte.wrapping_sub(b'a') < 6);
-        let is_telling = |byte: u8| byte.is_ascii_digit() | byte.is_ascii_uppercase() | (byte == 0x1b) | (byte >= 0x80);
-        // The neighbours of a block's first and last byte may be colons too.
-        let colons = masks::mask(block, |byte| byte == b':');
-        let by_colon = colons << 1 | colons >> 1 | 1 | 1 << 63;
-        // At least half of the letters of an identifier lie in one block.
-        let telling = masks::mask(block, is_telling) | (hex & hex >> 1 & hex >> 2 & hex >> 3) | (hex & by_colon);
-        loop {
-            let left = telling & u64::MAX.unbounded_shl(at.saturating_sub(offset) as u32);
-            if left == 0 {
-                return;
+        // Colour codes and other scripts have rules of their own.
+        let unusual = masks::mask(block, |byte| (byte == 0x1b) | (byte >= 0x80));
+        let words = masks::mask(block, is_in_word) | unusual;
+        let unusual = of_unusual.next(words, unusual);
+
+        // An identifier may begin in the previous block.
+        let hex = masks::mask(block, |byte| (byte | 0x20).wrapping_sub(b'a') < 6);
+        let both = u128::from(hex) << BLOCK | u128::from(std::mem::replace(&mut last_hex, hex));
+        let identifiers = (masks::all_of(both, IDENTIFIER_LETTERS_MIN) >> (BLOCK + 1 - IDENTIFIER_LETTERS_MIN)) as u64;
+        let values = of_values.next(words, masks::mask(block, |byte| byte.is_ascii_digit()) | identifiers);
+
+        // A date begins with a capital, and a group of an address lies next to a colon.
+        let capitals = masks::mask(block, |byte| byte.is_ascii_uppercase()) & !(words << 1);
+        let (colons, colon) = (masks::mask(block, |byte| byte == b':'), |at| u64::from(line.get(at) == Some(&b':')));
+        let by_colon = colons << 1 | colons >> 1 | colon(offset.wrapping_sub(1)) | colon(offset + BLOCK) << (BLOCK - 1);
+        let mut ends = values | unusual | of_candidates.next(words, capitals | words & by_colon);
+
+        // The start of the word before `bit`, or before the next block for 0.
+        let start_before = |bit: u64| match (!words & bit.wrapping_sub(1)).checked_ilog2() {
+            Some(separator) => offset + separator as usize + 1,
+            None => open_start,
+        };
+        while ends != 0 {
+            let bit = ends.isolate_lowest_one();
+            let word = start_before(bit)..offset + ends.trailing_zeros() as usize;
+            ends ^= bit;
+            if word.end <= read {
+                continue;
             }
-            let found = offset + left.trailing_zeros() as usize;
-            at = found - line[at..found].iter().rev().take_while(|&&byte| is_in_word(byte)).count();
-            for token in all_tokens(&line[at..]) {
-                at += token.text.len();
-                if is_value(&token, line, at) {
-                    visit(at - token.text.len()..at);
-                }
-                if at > found {
-                    break;
-                }
+            if unusual & bit != 0 {
+                read = each_value_by_tokens(line, word.start, &mut visit);
+            } else if values & bit != 0 || is_date_or_address(line, word.clone()) {
+                visit(word);
             }
         }
+        open_start = start_before(0);
     });
+}
+
+/// Does the same for the words and colour codes that follow each other from `at`, and returns their end.
+#[cold]
+fn each_value_by_tokens(line: &[u8], mut at: usize, visit: &mut impl FnMut(Range<usize>)) -> usize {
+    for token in all_tokens(&line[at..]).take_while(|token| is_in_word(token.text[0]) || token.text[0] == 0x1b) {
+        let mut start = at;
+        at += token.text.len();
+        if is_value(&token, line, at) {
+            for part in token.text.split(|&byte| byte == b':') {
+                visit(start..start + part.len());
+                start += part.len() + 1;
+            }
+        }
+    }
+    at
+}
+
+/// Finds the ends of the words that have a marked byte, in one block after the other.
+#[derive(Clone, Copy, Default)]
+struct WordEnds {
+    /// True if such a word reaches into the next block.
+    carry: bool,
+}
+
+impl WordEnds {
+    /// Returns the bits that follow those words. Adding a `marked` bit to `words` carries to the end of its word.
+    fn next(&mut self, words: u64, marked: u64) -> u64 {
+        let sum;
+        (sum, self.carry) = words.carrying_add(marked, self.carry);
+        sum & !words
+    }
 }
 
 /// Returns whether the `token` that ends at `end` of `line` is a value.
@@ -137,13 +202,16 @@ fn is_value(token: &Token<'_>, line: &[u8], end: usize) -> bool {
     match kind {
         Kind::Value => true,
         Kind::Word => {
-            dates::is_word(text)
-                || is_identifier()
-                || is_in_address(line, end - text.len()..end)
+            is_identifier()
+                || is_date_or_address(line, end - text.len()..end)
                 || varies && str::from_utf8(text).is_err()
         }
         Kind::Space | Kind::Sign => false,
     }
+}
+
+fn is_date_or_address(line: &[u8], word: Range<usize>) -> bool {
+    dates::is_word(&line[word.clone()]) || is_in_address(line, word)
 }
 
 /// Returns whether colons join the `word` of `line` to two more hexadecimal groups, as in an IPv6 or MAC address.
@@ -181,11 +249,14 @@ mod tests {
 
     use super::*;
 
+    const LINE: &str =
+        r"([a-h]{1,9}|[a-fA-F]{8}|[a-f0-9]{0,2}\.?:|[0-9 \t:;/\[._A-G\x1b-]| |Mon|PM|é|件|\x1b\[[0-9;]{0,3}m){0,90}";
+
     proptest! {
         #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
-        fn no_value_is_passed_over(line in r"([a-h]{1,9}|[a-f]{8}|[a-f]{0,2}:|[0-9 :._A-G-]|Mon|é|件|\x1b\[[0-9;]m){0,60}") {
+        fn no_value_is_passed_over(line in LINE) {
             let (line, mut found) = (line.as_bytes(), Vec::new());
             each_value(line, |value| found.push(&line[value]));
             let mut end = 0;
@@ -193,7 +264,16 @@ mod tests {
                 end += token.text.len();
                 is_value(token, line, end)
             });
-            prop_assert_eq!(found, Vec::from_iter(values.map(|token| token.text)));
+            prop_assert_eq!(found, Vec::from_iter(values.flat_map(|token| token.text.split(|&byte| byte == b':'))));
+        }
+
+        #[test]
+        fn reading_may_begin_where_a_token_starts(line in LINE) {
+            let (line, mut start) = (line.as_bytes(), 0);
+            for token in all_tokens(line) {
+                prop_assert!((start + 1..start + token.text.len()).all(|at| !starts_token(line, at)));
+                start += token.text.len();
+            }
         }
 
         #[test]

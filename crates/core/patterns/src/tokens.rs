@@ -60,7 +60,7 @@ pub(crate) fn tokens(line: &[u8]) -> Vec<Token<'_>> {
 }
 
 /// Returns the token at the start of `text`, unless that is empty.
-#[inline]
+#[inline(always)]
 pub(crate) fn first_token(text: &[u8]) -> Option<Token<'_>> {
     Some(match *text.first()? {
         first if is_in_word(first) => word(text),
@@ -72,8 +72,10 @@ pub(crate) fn first_token(text: &[u8]) -> Option<Token<'_>> {
     })
 }
 
+/// Has no branches, so that it is vectorised for a block.
 pub(crate) const fn is_in_word(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'.' | 0x80..)
+    let is_letter = (byte | 0x20).wrapping_sub(b'a') < 26;
+    is_letter | byte.is_ascii_digit() | (byte == b'_') | (byte == b'-') | (byte == b'.') | (byte >= 0x80)
 }
 
 /// A table, because tests of a byte's class are mispredicted in identifiers.
@@ -87,10 +89,11 @@ static IS_IN_ASCII_WORD: [bool; 256] = {
 };
 
 /// Returns the word at the start of `text`.
+#[inline(always)]
 fn word(text: &[u8]) -> Token<'_> {
     // Separates scripts without spaces from the names and numbers embedded in them.
     let is_wide = text[0] >= 0xe0;
-    let (mut len, mut digits) = (0, 0);
+    let (mut len, mut digits, mut is_ascii) = (0, 0, true);
     while let Some(&byte) = text.get(len) {
         if !is_wide && IS_IN_ASCII_WORD[usize::from(byte)] {
             (len, digits) = (len + 1, digits + usize::from(byte.is_ascii_digit()));
@@ -103,11 +106,11 @@ fn word(text: &[u8]) -> Token<'_> {
         if !(is_in_word(byte) && (byte >= 0xe0) == is_wide || is_within_character || joins()) {
             break;
         }
-        len += 1;
+        (len, is_ascii) = (len + 1, is_ascii && byte.is_ascii());
     }
     let text = &text[..len];
     // A pattern is text, so it cannot hold bytes that are no UTF-8.
-    let is_invalid = !text.is_ascii() && str::from_utf8(text).is_err();
+    let is_invalid = !is_ascii && str::from_utf8(text).is_err();
     let varies = digits > DIGITS_MAX || len > WORD_BYTES_MAX || is_invalid;
     Token { text, kind: if digits > 0 { Kind::Value } else { Kind::Word }, varies }
 }

@@ -9,7 +9,7 @@ use rapidhash::fast::RandomState;
 
 use super::{
     PLACE_WORDS_MAX, WORD_LINES_MIN,
-    gaps::{Gaps, any_word},
+    gaps::{Gaps, Word, WordBuffer, any_word},
 };
 use crate::Example;
 
@@ -50,15 +50,6 @@ impl Vocabulary {
         }
     }
 
-    /// Adds the count of a word in a place. Returns false if the place has too many other words. Frequent lines come first,
-    /// and equally frequent ones in the order of their hashes, so a word that fills much of its place finds room.
-    fn add_if_room(&mut self, WordCount { word, place, lines }: WordCount) -> bool {
-        let words = self.places.entry(place).or_default();
-        let has_room = words.len() <= PLACE_WORDS_MAX || words.contains_key(&word);
-        *words.entry(if has_room { word } else { UNLISTED }).or_default() += lines;
-        has_room
-    }
-
     /// Returns the hashes of the `limit` most frequent words. There are none only if there are no lines.
     pub fn frequent(&self, limit: usize) -> Vec<u64> {
         let mut words = Vec::from_iter(self.words.iter().map(|(&word, &lines)| (Reverse(lines), word)));
@@ -67,13 +58,64 @@ impl Vocabulary {
     }
 }
 
+/// The lines of words in their places. One table is faster to fill than a map for each place.
+#[derive(Debug, Default)]
+struct Places {
+    /// By place and word.
+    lines: HashMap<(u64, u64), u64, RandomState>,
+    /// The number of words in each place.
+    sizes: HashMap<u64, usize, RandomState>,
+}
+
+impl Places {
+    /// Adds `lines` of a word. Returns false if its place has too many other words. Frequent lines come first, and equally
+    /// frequent ones in the order of their hashes, so a word that fills much of its place finds room.
+    fn add(&mut self, &Word { hash, place, .. }: &Word, lines: u64) -> bool {
+        if let Some(sum) = self.lines.get_mut(&(place, hash)) {
+            *sum += lines;
+            return true;
+        }
+        if self.sizes.len() >= WORDS_MAX && !self.sizes.contains_key(&place) {
+            return true;
+        }
+        let size = self.sizes.entry(place).or_default();
+        let has_room = *size <= PLACE_WORDS_MAX;
+        let sum = self.lines.entry((place, if has_room { hash } else { UNLISTED })).or_insert_with(|| {
+            *size += 1;
+            0
+        });
+        *sum += lines;
+        has_room
+    }
+
+    /// Returns the counts. The fullest places come first, since they show which words are names.
+    fn finish(self) -> impl Iterator<Item = WordCount> {
+        let with_size = |((place, word), lines)| (Reverse(self.sizes[&place]), place, word, lines);
+        let mut counts = Vec::from_iter(self.lines.into_iter().map(with_size));
+        counts.sort_unstable();
+        counts.into_iter().map(|(_, place, word, lines)| WordCount { word, place, lines })
+    }
+}
+
+/// The lines of a word in all places.
+#[derive(Debug, Default)]
+struct Total {
+    lines: u64,
+    /// The number of the last line that was counted, since a line may have a word twice.
+    last_line: u64,
+}
+
 /// A counter of words, which also keeps examples of those that are new.
 #[derive(Debug)]
 pub struct WordCounter {
     gaps: Gaps,
+    buffer: WordBuffer,
     /// The words of the baseline. Without any, no examples are kept.
     known: HashSet<u64, RandomState>,
-    vocabulary: Vocabulary,
+    words: HashMap<u64, Total, RandomState>,
+    places: Places,
+    /// The number of the current line, from 1.
+    line: u64,
     examples: Vec<Example>,
     example_bytes: usize,
     is_partial: bool,
@@ -85,8 +127,17 @@ impl WordCounter {
     /// # Errors
     /// As [`PatternSet::new`](crate::PatternSet::new).
     pub fn new(patterns: &[String], known: &[u64]) -> Result<Self, String> {
-        let (gaps, known, vocabulary) = (Gaps::new(patterns)?, known.iter().copied().collect(), Vocabulary::default());
-        Ok(Self { gaps, known, vocabulary, examples: Vec::new(), example_bytes: 0, is_partial: false })
+        Ok(Self {
+            gaps: Gaps::new(patterns)?,
+            buffer: WordBuffer::default(),
+            known: known.iter().copied().collect(),
+            words: HashMap::default(),
+            places: Places::default(),
+            line: 0,
+            examples: Vec::new(),
+            example_bytes: 0,
+            is_partial: false,
+        })
     }
 
     /// Counts the words of masked `lines`.
@@ -94,12 +145,12 @@ impl WordCounter {
         // The first lines of each new word.
         let mut examples = HashMap::<u64, Vec<usize>, RandomState>::default();
         for (number, line) in lines.iter().enumerate() {
-            for word in self.count(line) {
+            self.count(line, |word| {
                 let numbers = examples.entry(word).or_default();
                 numbers.extend((numbers.len() < WORD_EXAMPLES_MAX).then_some(number));
-            }
+            });
         }
-        let mut words = Vec::from_iter(examples.keys().map(|word| (Reverse(self.vocabulary.words[word]), word)));
+        let mut words = Vec::from_iter(examples.keys().map(|word| (Reverse(self.words[word].lines), word)));
         words.sort_unstable();
         let mut kept = BTreeSet::new();
         for (Reverse(count), word) in words {
@@ -113,46 +164,40 @@ impl WordCounter {
         self.examples.extend(kept.into_iter().map(|number| lines[number].clone()));
     }
 
-    /// Counts the words of `line`, and returns those that are new.
-    fn count(&mut self, line: &Example) -> Vec<u64> {
-        let (vocabulary, lines) = (&mut self.vocabulary, u64::from(line.count));
-        let (matching, mut counted) = (self.gaps.matching(&line.text), Vec::new());
-        for &pattern in &matching {
-            for word in self.gaps.words(pattern, &line.text) {
-                let size = vocabulary.words.len();
-                let is_listed = size < WORDS_MAX || vocabulary.words.contains_key(&word.hash);
-                let has_place = vocabulary.places.len() < WORDS_MAX || vocabulary.places.contains_key(&word.place);
-                if !has_place || vocabulary.add_if_room(WordCount { word: word.hash, place: word.place, lines }) {
-                    self.is_partial |= !is_listed;
-                    counted.extend(is_listed.then_some(word.hash));
-                } else if size < WORDS_MAX / 2 {
+    /// Counts the words of `line`, and calls `visit_new` with those that are new.
+    fn count(&mut self, line: &Example, mut visit_new: impl FnMut(u64)) {
+        self.line += 1;
+        let (matching, lines) = (self.gaps.matching(&line.text), u64::from(line.count));
+        let is_known = |word: u64| self.known.contains(&word);
+        let needs_pattern = !self.known.is_empty() && !self.gaps.has_new(&matching, is_known);
+        // The words of one line find room together.
+        let size = self.words.len();
+        for pattern in matching {
+            self.words.entry(any_word(pattern)).or_default().lines += lines;
+            for word in &*self.gaps.words(pattern, &line.text, &mut self.buffer) {
+                if !self.places.add(word, lines) {
                     // A name is not new in another place either. But names must leave room for the other words.
-                    vocabulary.words.entry(word.hash).or_default();
+                    if size < WORDS_MAX / 2 {
+                        self.words.entry(word.hash).or_default();
+                    }
+                } else if size < WORDS_MAX || self.words.contains_key(&word.hash) {
+                    let total = self.words.entry(word.hash).or_default();
+                    if std::mem::replace(&mut total.last_line, self.line) != self.line {
+                        total.lines += lines;
+                        if needs_pattern && !is_known(word.hash) {
+                            visit_new(word.hash);
+                        }
+                    }
+                } else {
+                    self.is_partial = true;
                 }
             }
         }
-        counted.sort_unstable();
-        counted.dedup();
-        for word in counted.iter().copied().chain(matching.iter().copied().map(any_word)) {
-            vocabulary.add(WordCount { word, place: 0, lines });
-        }
-        let is_known = |word: u64| self.known.contains(&word);
-        let needs_pattern = !self.known.is_empty() && !self.gaps.has_new(&matching, is_known);
-        counted.retain(|&word| needs_pattern && !is_known(word));
-        counted
     }
 
     /// Returns the counts, the examples of new words, and whether the bounds have left out a word that may matter.
     pub fn finish(self) -> (Vec<WordCount>, Vec<Example>, bool) {
-        let Vocabulary { words, places } = self.vocabulary;
-        let mut counts = Vec::from_iter(words.into_iter().map(|(word, lines)| WordCount { word, place: 0, lines }));
-        // The fullest places come first, since they show which words are names.
-        let mut places = Vec::from_iter(places);
-        places.sort_unstable_by_key(|(place, words)| (Reverse(words.len()), *place));
-        let placed = |(place, words): (u64, BTreeMap<_, _>)| {
-            words.into_iter().map(move |(word, lines)| WordCount { word, place, lines })
-        };
-        counts.extend(places.into_iter().flat_map(placed).take(WORDS_MAX));
-        (counts, self.examples, self.is_partial)
+        let totals = self.words.into_iter().map(|(word, Total { lines, .. })| WordCount { word, place: 0, lines });
+        (totals.chain(self.places.finish().take(WORDS_MAX)).collect(), self.examples, self.is_partial)
     }
 }

@@ -8,14 +8,26 @@ use std::ops::Range;
 use memchr::memmem::Finder;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::{PatternSet, masks::all_tokens, tokens::Kind};
+use crate::{
+    PatternSet,
+    masks::{all_tokens, starts_token},
+    tokens::Kind,
+};
 
 /// A word in a gap.
+#[derive(Debug)]
 pub(super) struct Word {
     /// Hash of its text and its pattern.
     pub(super) hash: u64,
     pub(super) place: u64,
     pub(super) span: Range<usize>,
+}
+
+/// Memory that [`Gaps::words`] uses again for each line.
+#[derive(Debug, Default)]
+pub(super) struct WordBuffer {
+    words: Vec<Word>,
+    form: Vec<u8>,
 }
 
 /// Some patterns, followed by a lone gap for the lines that match none of them.
@@ -59,41 +71,43 @@ impl Gaps {
     }
 
     /// Returns the gaps of `pattern` in a line that it matches.
-    pub(super) fn spans(&self, pattern: usize, line: &[u8]) -> Vec<Range<usize>> {
-        let [first, inner @ .., last] = &self.literals[pattern][..] else { return Vec::new() };
-        let (mut spans, mut start) = (Vec::with_capacity(inner.len() + 1), first.needle().len());
-        for literal in inner {
-            let Some(found) = line.get(start + 1..).and_then(|rest| literal.find(rest)) else { return spans };
-            spans.push(start..start + 1 + found);
-            start += 1 + found + literal.needle().len();
-        }
-        spans.push(start..line.len().saturating_sub(last.needle().len()));
-        spans
+    pub(super) fn spans(&self, pattern: usize, line: &[u8]) -> impl Iterator<Item = Range<usize>> {
+        let literals = &self.literals[pattern];
+        let mut start = literals[0].needle().len();
+        literals.iter().enumerate().skip(1).map_while(move |(number, literal)| {
+            let len = literal.needle().len();
+            let end = match number + 1 == literals.len() {
+                true => line.len().saturating_sub(len),
+                false => start + 1 + literal.find(line.get(start + 1..)?)?,
+            };
+            Some(std::mem::replace(&mut start, end + len)..end)
+        })
     }
 
     /// Returns the words of `line` that lie in a gap of `pattern`, wholly or in part.
-    pub(super) fn words(&self, pattern: usize, line: &[u8]) -> Vec<Word> {
-        let (mut words, mut tokens, mut at) = (Vec::<Word>::new(), all_tokens(line).peekable(), 0);
-        let mut form = Vec::with_capacity(line.len());
-        for (number, gap) in self.spans(pattern, line).into_iter().enumerate() {
+    pub(super) fn words<'b>(&self, pattern: usize, line: &[u8], buffer: &'b mut WordBuffer) -> &'b mut Vec<Word> {
+        let (WordBuffer { words, form }, mut at) = (buffer, 0);
+        words.clear();
+        for (number, gap) in self.spans(pattern, line).enumerate() {
             let first = words.len();
             form.clear();
-            while let Some(token) = tokens.next_if(|_| at < gap.end) {
+            at = (at..=gap.start).rfind(|&at| starts_token(line, at)).unwrap_or(at);
+            let mut tokens = all_tokens(&line[at..]);
+            while at < gap.end
+                && let Some(token) = tokens.next()
+            {
                 let span = at..at + token.text.len();
                 at = span.end;
                 if span.end <= gap.start {
                     continue;
                 }
                 if token.kind == Kind::Word && is_counted(token.text) {
-                    words.push(Word {
-                        hash: xxh3_64_with_seed(token.text, pattern as u64),
-                        place: form.len() as u64,
-                        span,
-                    });
+                    let hash = xxh3_64_with_seed(token.text, pattern as u64);
+                    words.push(Word { hash, place: form.len() as u64, span });
                 }
                 form.push(if matches!(token.kind, Kind::Word | Kind::Value) { b'w' } else { token.text[0] });
             }
-            let form = xxh3_64_with_seed(&form, (pattern << 32 | number) as u64);
+            let form = xxh3_64_with_seed(form, (pattern << 32 | number) as u64);
             words[first..].iter_mut().for_each(|word| word.place = form.wrapping_add(word.place));
         }
         words

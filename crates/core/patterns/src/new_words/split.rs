@@ -8,7 +8,11 @@ use std::{
 
 use skald_logql::PatternFilter;
 
-use super::{Vocabulary, WORD_LINES_MIN, gaps::Gaps, names::Names};
+use super::{
+    Vocabulary, WORD_LINES_MIN,
+    gaps::{Gaps, WordBuffer},
+    names::Names,
+};
 use crate::{Line, masks::all_tokens, template::is_identifier, tokens::Kind};
 
 /// Maximum number of patterns that are split off: in all, from one old pattern, and for one word.
@@ -51,16 +55,16 @@ pub fn split<E>(
     let lines = names.other_lines();
     let is_known = |word: u64| baseline.words.contains_key(&word);
     let new_lines = |word: u64| lines.get(&word).copied().filter(|_| !is_known(word)).unwrap_or(0);
-    let mut words = HashMap::<u64, NewWord<'_>>::new();
+    let (mut words, mut buffer) = (HashMap::<u64, NewWord<'_>>::new(), WordBuffer::default());
     for line in examples {
         check_cancelled()?;
         for pattern in gaps.matching(line.text) {
-            let mut found = gaps.words(pattern, line.text);
+            let found = gaps.words(pattern, line.text, &mut buffer);
             let mut seen = HashSet::new();
             found.retain(|it| {
                 new_lines(it.hash) >= WORD_LINES_MIN && !names.contains(it.place, it.hash) && seen.insert(it.hash)
             });
-            for word in found {
+            for word in found.drain(..) {
                 words
                     .entry(word.hash)
                     .or_insert(NewWord { pattern, examples: Vec::new() })
@@ -122,9 +126,10 @@ fn narrowed(
         word.start - before..word.end + is_separator[word.end..].iter().take(reach).take_while(|&&is| is).count()
     };
     let mut kept = vec![true; line.len()];
-    gaps.spans(pattern, line).into_iter().for_each(|gap| kept[gap].fill(false));
+    gaps.spans(pattern, line).for_each(|gap| kept[gap].fill(false));
     kept[around(new, 1)].fill(true);
-    let (mut neighbours, least) = (gaps.words(pattern, line), matched(&kept));
+    let mut buffer = WordBuffer::default();
+    let (neighbours, least) = (gaps.words(pattern, line, &mut buffer), matched(&kept));
     neighbours.retain(|word| may_keep(word.hash));
     neighbours.sort_by_key(|word| word.span.start.abs_diff(new.start));
     for word in neighbours.iter().take(NEIGHBOURS_MAX + 1) {

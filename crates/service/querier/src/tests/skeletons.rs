@@ -100,6 +100,19 @@ async fn masked_examples_do_not_depend_on_how_lines_are_stored() {
     }
 }
 
+#[tokio::test]
+async fn all_distinct_masked_lines_follow_the_examples_or_none_does() {
+    // Sixty-four lines of 200 bytes, each in several levels.
+    let rows =
+        rows(|i, n| format!("{} {n}", format!("{:06b} ", i % 64).replace('0', "x").replace('1', "y").repeat(28)), 0);
+    for (limit, expect) in [(1, 0), (60, 320)] {
+        let found = examples_for(Question::MaskedExamples(limit), &rows, Location::Folded, SELECTED).await;
+        let (listed, examples): (Vec<_>, Vec<_>) = found.iter().partition(|line| line.weight == 0);
+        assert!((1..=limit as usize).contains(&examples.len()));
+        assert_eq!(listed.iter().map(|line| line.count).sum::<u32>(), expect);
+    }
+}
+
 /// Turns each run of four or more zeros into a gap.
 fn with_gaps(skeleton: &str) -> String {
     let mut pattern = skeleton.to_owned();

@@ -4,6 +4,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use serde_json::{Value, json};
 use skald_model::HyperLogLog;
+use skald_patterns::{Example, new_words::WordCounter};
 use skald_wire::pb::survey_task::Question;
 
 use super::{exploring::jobs, *};
@@ -35,6 +36,7 @@ fn outcome(task: &pb::SurveyTask, lines: f64) -> pb::SurveyOutcome {
             line: format!("day {day} ends").into(),
             level: "warn".into(),
             priority: day as u64,
+            weight: 1,
             ..Default::default()
         }),
         Question::Counts(requested) => {
@@ -106,6 +108,53 @@ async fn the_comparison_of_a_sample_is_uncertain() {
         let body = of_three_days(&world(is_sampled, 1 << 20), "patterns", &baseline).await;
         assert_eq!((&body["data"][0]["baseline"], &body["data"][0]["new"]), (&json!(6), &json!(false)));
         assert_eq!(body["uncertain"].as_str().is_some_and(|text| text.starts_with("Only a sample")), is_sampled);
+    }
+}
+
+#[tokio::test]
+async fn days_that_list_their_lines_are_not_read_again_for_their_words() {
+    let day_of = |task: &pb::SurveyTask| (MIDNIGHT - task.from_ns) / DAY;
+    let sent = |Example { text, level, count, weight, priority }| pb::ExampleLine {
+        line: text.into(),
+        level,
+        count,
+        weight,
+        priority,
+    };
+    // Each bit is a day that lists its lines. The new word needs the lines of all three days.
+    for listing in 0..8 {
+        let lists = move |day: i64| listing >> (day - 1) & 1 == 1;
+        let world = World::new(Limits::default(), move |task| {
+            let Task::Survey(task) = task else { return jobs(100, 50_000)(task) };
+            let (day, mut outcome) = (day_of(task), outcome(task, 2.0));
+            let text = if day <= 3 { "day late ends" } else { "day 0000 ends" };
+            let line = Example { text: text.into(), level: "warn".into(), count: 4, weight: 0, priority: 0 };
+            match task.question.as_ref().unwrap() {
+                Question::MaskedExamples(_) if lists(day) => outcome.examples.push(sent(line)),
+                Question::Words(requested) => {
+                    let mut counter = WordCounter::new(&requested.patterns, &requested.known).unwrap();
+                    counter.add(&[line]);
+                    let (counts, examples, _) = counter.finish();
+                    let words =
+                        counts.iter().map(|it| pb::WordCount { word: it.word, place: it.place, lines: it.lines });
+                    (outcome.words, outcome.examples) = (words.collect(), examples.into_iter().map(sent).collect());
+                }
+                Question::Counts(requested) if day > 3 => {
+                    outcome.counts.truncate(requested.patterns.iter().take_while(|it| !it.contains("late")).count());
+                }
+                _ => {}
+            }
+            Ok(Outcome::Survey(outcome))
+        });
+        let body = of_three_days(&world, "patterns", &format!("&baseline_start={}", MIDNIGHT - 6 * DAY)).await;
+        let rows = body["data"].as_array().unwrap().iter().map(|row| json!([row["pattern"], row["new"]]));
+        assert_eq!(Vec::from_iter(rows), [json!(["day <_> ends", false]), json!(["day late ends", true])], "{listing}");
+        let mut read = Vec::from_iter(world.take_tasks().iter().filter_map(|task| match task {
+            Task::Survey(task) if matches!(task.question, Some(Question::Words(_))) => Some(day_of(task)),
+            _ => None,
+        }));
+        read.sort_unstable();
+        assert_eq!(read, Vec::from_iter((1..=6).filter(|&day| !lists(day))));
     }
 }
 

@@ -1,4 +1,7 @@
 //! The surveys of a comparison, which read every line in its masked form: examples for patterns, or the words in their gaps.
+//!
+//! If the distinct lines are few, all of them follow the examples, with the weight 0. The frontend then counts their words
+//! itself, and the range is read once less.
 
 use skald_logql::{Budget, Reservation};
 use skald_logql_engine::LogEntries;
@@ -16,6 +19,10 @@ use crate::{error::Failure, snapshot::Survey};
 /// Bytes of distinct lines that are collected before they are passed on. Up to there, their order has no effect.
 const HELD_BYTES_MAX: usize = 32 << 20;
 
+/// Bytes of distinct lines that may follow the examples, for each example that was asked for. The frontend shares its
+/// examples among the tasks, so this bounds its memory too.
+const LISTED_BYTES_PER_EXAMPLE: usize = 3 << 10;
+
 enum Reader {
     /// With a seed, so that equal lines of two tasks are two examples.
     Examples(Examples, i64),
@@ -25,13 +32,17 @@ enum Reader {
 pub(super) struct MaskedSurvey {
     reader: Reader,
     lines: MaskedLines,
+    /// Up to so many bytes, the outcome lists the lines. It is 0 once some have been passed on.
+    listed_bytes_max: usize,
     memory: Reservation,
     skeletons: Skeletons,
 }
 
 impl MaskedSurvey {
     pub(super) fn of_examples(limit: u32, seed: i64, budget: &Budget) -> Self {
-        Self::new(Reader::Examples(Examples::new(limit.clamp(1, EXAMPLES_MAX) as usize), seed), budget)
+        let limit = limit.clamp(1, EXAMPLES_MAX) as usize;
+        let survey = Self::new(Reader::Examples(Examples::new(limit), seed), budget);
+        Self { listed_bytes_max: limit * LISTED_BYTES_PER_EXAMPLE, ..survey }
     }
 
     pub(super) fn of_words(patterns: &[String], known: &[u64], budget: &Budget) -> Result<Self, Failure> {
@@ -43,17 +54,19 @@ impl MaskedSurvey {
     }
 
     fn new(reader: Reader, budget: &Budget) -> Self {
-        Self { reader, lines: MaskedLines::default(), memory: budget.reservation(), skeletons: Skeletons::default() }
+        let (lines, skeletons) = (MaskedLines::default(), Skeletons::default());
+        Self { reader, lines, listed_bytes_max: 0, memory: budget.reservation(), skeletons }
     }
 
     fn add<'a>(&mut self, lines: impl Iterator<Item = Line<'a>>, weight: f64) {
         lines.for_each(|line| self.lines.add(line, weight));
         if self.lines.bytes() > HELD_BYTES_MAX || self.memory.grow_to(self.lines.bytes() as u64).is_err() {
+            self.listed_bytes_max = 0;
             self.pass_on();
         }
     }
 
-    fn pass_on(&mut self) {
+    fn pass_on(&mut self) -> Vec<Example> {
         let lines = self.lines.take();
         match &mut self.reader {
             Reader::Words(counter) => counter.add(&lines),
@@ -62,6 +75,7 @@ impl MaskedSurvey {
                 lines.iter().for_each(|line| examples.offer(line.line(0), *seed, scale(line)));
             }
         }
+        lines
     }
 }
 
@@ -81,13 +95,14 @@ impl Survey for MaskedSurvey {
     }
 
     fn finish(mut self) -> pb::SurveyOutcome {
-        self.pass_on();
+        let is_listed = self.lines.bytes() <= self.listed_bytes_max;
+        let listed = self.pass_on().into_iter().take_while(|_| is_listed).map(|line| Example { weight: 0, ..line });
         let (counts, examples, sampled) = match self.reader {
             Reader::Examples(examples, _) => (Vec::new(), examples.finish(), false),
             Reader::Words(counter) => counter.finish(),
         };
         let words = counts.into_iter().map(|WordCount { word, place, lines }| pb::WordCount { word, place, lines });
-        let examples = examples.into_iter().map(sent).collect();
+        let examples = examples.into_iter().chain(listed).map(sent).collect();
         pb::SurveyOutcome { words: words.collect(), examples, sampled, ..Default::default() }
     }
 }

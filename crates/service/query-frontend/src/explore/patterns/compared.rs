@@ -1,6 +1,7 @@
 //! Patterns with their lines in a baseline. Lines with a [new word](skald_patterns::new_words) get a pattern of their own.
 //!
-//! The rounds of tasks are: examples of the range, words of the baseline, words of the range, and counts of both.
+//! The rounds of tasks are: examples of the range, words of the baseline, words of the range, and counts of both. The third
+//! round leaves out the parts whose examples came with all their distinct lines, since their words are counted here.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -8,7 +9,10 @@ use futures::future::try_join;
 use parking_lot::Mutex;
 use skald_logql::LogExpr;
 use skald_model::{TenantId, TimeRange};
-use skald_patterns::new_words::{self, Split, Vocabulary, WordCount};
+use skald_patterns::{
+    Example,
+    new_words::{self, Split, Vocabulary, WordCount, WordCounter},
+};
 use skald_wire::{
     pb,
     task::{SampleRatio, SurveyKind},
@@ -17,7 +21,7 @@ use skald_wire::{
 use super::{
     Comparison, Patterns, SECOND_NS,
     sample::{sampled_step, whole_steps},
-    surveyed::{EXAMPLES, add_up, examples_per_task, find, line_of},
+    surveyed::{EXAMPLES, add_up, examples_per_task, find},
 };
 use crate::{
     dispatch::{check_size, split::MILLISECOND_NS},
@@ -75,16 +79,20 @@ pub(crate) async fn compare_patterns(
     let side = |ranges| Side::new(engine, request, range, expr, ranges);
     let ((now, before), memory) = (try_join(side(&own), side(baseline)).await?, request.memory.used());
 
-    let outcomes = now.survey(SurveyKind::MaskedExamples { limit: examples_per_task(now.parts.len()) }).await?;
+    let mut outcomes = now.survey(SurveyKind::MaskedExamples { limit: examples_per_task(now.parts.len()) }).await?;
     let is_sampled = outcomes.iter().any(|outcome| outcome.sampled);
-    let mut patterns =
-        dispatcher.work_cancellable(move |time_slice| find(&outcomes, &[], EXAMPLES, time_slice)).await?;
-    request.release_since(memory, 0)?;
+    let finding = dispatcher.work_cancellable(move |time_slice| {
+        let listed = Vec::from_iter(outcomes.iter_mut().map(take_listed));
+        Ok((find(&outcomes, &[], EXAMPLES, time_slice)?, listed))
+    });
+    let (mut patterns, listed) = finding.await?;
+    let listed_bytes = listed.iter().flatten().flatten().map(|line| size_of::<Example>() + line.text.len()).sum();
+    request.release_since(memory, listed_bytes)?;
     if patterns.is_empty() {
         let comparison = Comparison { uncertain: is_sampled.then_some(SAMPLED), ..Comparison::default() };
         return Ok(Patterns { comparison: Some(comparison), ..add_up(patterns, &[], SECOND_NS, is_sampled) });
     }
-    let (split, uncertain) = find_new_words(&now, &before, &texts(&patterns)).await?;
+    let (split, uncertain) = find_new_words(&now, &before, texts(&patterns), listed, is_sampled).await?;
     request.release_since(memory, 0)?;
     let (found, step_ns) = (
         patterns.len(),
@@ -125,13 +133,26 @@ fn texts(patterns: &[(String, String)]) -> Vec<String> {
     patterns.iter().map(|(text, _)| text.clone()).collect()
 }
 
-/// Returns the text and the level of the patterns for new words, and the reason for doubts about them.
+/// Removes and returns the distinct lines of a part, if all of them follow its examples. They have no weight.
+fn take_listed(outcome: &mut pb::SurveyOutcome) -> Option<Vec<Example>> {
+    let listed = Vec::from_iter(outcome.examples.extract_if(.., |line| line.weight == 0).map(received));
+    (!listed.is_empty() || outcome.examples.is_empty()).then_some(listed)
+}
+
+fn received(pb::ExampleLine { line, level, count, weight, priority }: pb::ExampleLine) -> Example {
+    Example { text: line.into(), level, count, weight, priority }
+}
+
+/// Returns the text and the level of the patterns for new words, and the reason for doubts about them. `listed` has the
+/// lines of each part of the range, or `None` if they must be read again.
 async fn find_new_words(
     now: &Side<'_>,
     before: &Side<'_>,
-    patterns: &[String],
+    patterns: Vec<String>,
+    listed: Vec<Option<Vec<Example>>>,
+    is_range_sampled: bool,
 ) -> Result<(Vec<(String, String)>, Option<&'static str>), QueryError> {
-    let (dispatcher, patterns) = (&now.engine.dispatcher, patterns.to_vec());
+    let dispatcher = &now.engine.dispatcher;
     let outcomes = before.survey(SurveyKind::Words { patterns: patterns.clone(), known: Vec::new() }).await?;
     let mut is_sampled = outcomes.iter().any(|outcome| outcome.sampled);
     let merging = move || Ok(vocabulary(&outcomes)).map(|old| (old.frequent(KNOWN_WORDS_MAX), old));
@@ -139,16 +160,33 @@ async fn find_new_words(
     if known.is_empty() {
         return Ok((Vec::new(), Some(if is_sampled { SAMPLED } else { EMPTY })));
     }
-    let outcomes = now.survey(SurveyKind::Words { patterns: patterns.clone(), known }).await?;
-    is_sampled |= outcomes.iter().any(|outcome| outcome.sampled);
+    let parts = now.parts.iter().zip(&listed).filter(|(_, lines)| lines.is_none()).map(|(&part, _)| part).collect();
+    let (unlisted, kind) =
+        (Side { parts, ..*now }, SurveyKind::Words { patterns: patterns.clone(), known: known.clone() });
+    let outcomes = unlisted.survey(kind).await?;
+    is_sampled |= is_range_sampled || outcomes.iter().any(|outcome| outcome.sampled);
     let splitting = dispatcher.work_cancellable(move |time_slice| {
-        let examples = Vec::from_iter(outcomes.iter().flat_map(|outcome| &outcome.examples).map(line_of));
-        let mut split = new_words::split(&patterns, [&vocabulary(&outcomes), &old], &examples, || time_slice.check())?;
-        split.patterns.retain(|(text, _)| !patterns.contains(text));
-        Ok(split)
+        let (mut words, mut examples, mut outcomes) = (vocabulary(&outcomes), Vec::new(), outcomes.into_iter());
+        for lines in listed {
+            time_slice.check()?;
+            let Some(lines) = lines else {
+                examples.extend(outcomes.next().into_iter().flat_map(|outcome| outcome.examples).map(received));
+                continue;
+            };
+            let mut counter = WordCounter::new(&patterns, &known).map_err(QueryError::internal)?;
+            counter.add(&lines);
+            let (counts, more, is_partial) = counter.finish();
+            counts.into_iter().for_each(|count| words.add(count));
+            examples.extend(more);
+            is_sampled |= is_partial;
+        }
+        let examples = Vec::from_iter(examples.iter().map(|example| example.line(0)));
+        let Split { patterns: mut split, is_cut } =
+            new_words::split(&patterns, [&words, &old], &examples, || time_slice.check())?;
+        split.retain(|(text, _)| !patterns.contains(text));
+        Ok((split, is_sampled.then_some(SAMPLED).or(is_cut.then_some(CUT))))
     });
-    let Split { patterns, is_cut } = splitting.await?;
-    Ok((patterns, is_sampled.then_some(SAMPLED).or(is_cut.then_some(CUT))))
+    splitting.await
 }
 
 fn vocabulary(outcomes: &[pb::SurveyOutcome]) -> Vocabulary {

@@ -105,7 +105,7 @@ pub(super) fn examples_per_task(tasks: usize) -> u32 {
     (EXAMPLES_SENT / tasks.max(1)).clamp(TASK_EXAMPLES_MIN, EXAMPLES) as u32
 }
 
-pub(super) fn line_of(sent: &pb::ExampleLine) -> Line<'_> {
+fn line_of(sent: &pb::ExampleLine) -> Line<'_> {
     Line { text: &sent.line, group: &sent.level, count: sent.count, weight: sent.weight }
 }
 
