@@ -166,6 +166,7 @@ impl WordCounter {
 
     /// Counts the words of `line`, and calls `visit_new` with those that are new.
     fn count(&mut self, line: &Example, mut visit_new: impl FnMut(u64)) {
+        skald_job::spend(line.text.len());
         self.line += 1;
         let (matching, lines) = (self.gaps.matching(&line.text), u64::from(line.count));
         let is_known = |word: u64| self.known.contains(&word);

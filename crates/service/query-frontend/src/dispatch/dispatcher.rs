@@ -21,7 +21,7 @@ use skald_wire::{
 };
 
 use super::{
-    old_queriers::{OTHER_MEANING, QUERIERS_FROM_VERSION, TOO_OLD, has_changed_meaning},
+    old_queriers::{OTHER_MEANING, QUERIERS_FROM_VERSION, TOO_OLD, UNKNOWN_TASK, has_changed_meaning},
     output::TaskOutput,
     schedulers::{Balancer, Named, Schedulers, Turn},
     task_kind::TaskKind,
@@ -332,6 +332,10 @@ fn check_response(
     let pb::TaskOutcome { outcome, stats, basis, semantics_version, omissions, .. } = response?;
     let outcome = outcome.ok_or_else(|| QueryError::internal("a task ended without an outcome"))?;
     let purpose = match outcome {
+        // Another querier may know the task.
+        Outcome::Error(error) if error.code == ErrorCode::UnknownTask.name() => {
+            return Err(QueryError { code: ErrorCode::UnknownTask, ..QueryError::new(503, UNKNOWN_TASK) });
+        }
         Outcome::Error(error) => return Err(error.into()),
         _ if semantics_version < QUERIERS_FROM_VERSION => return Err(QueryError::new(503, TOO_OLD)),
         Outcome::Shards(_) => None,

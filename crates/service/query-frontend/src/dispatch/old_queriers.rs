@@ -15,6 +15,10 @@ pub(super) const TOO_OLD: &str = "a querier or scheduler is older than Skald 1.4
 pub(super) const OTHER_MEANING: &str = "a querier of Skald 1.4.0 gives this query another meaning, see the changelog; \
      try again when the queriers are upgraded";
 
+/// Error message for a kind of task that a querier or its scheduler does not know.
+pub(super) const UNKNOWN_TASK: &str =
+    "a querier or query scheduler is too old for this request; try again when both are upgraded";
+
 /// Returns whether a querier of 1.4.0 may give `task` another result. CPU-bound.
 pub(super) fn has_changed_meaning(mut task: impl TaskKind) -> bool {
     if task.query_mut().is_some_and(|query| parse_task(query).is_ok_and(|expr| expr.has_changed_meaning())) {

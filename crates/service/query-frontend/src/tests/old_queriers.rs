@@ -29,3 +29,20 @@ async fn the_result_of_a_querier_of_1_4_is_refused_only_if_its_query_has_another
     let (status, body) = world.get(&uri(freed), &[]).await;
     assert!(status == 503 && body.contains("another meaning"), "{status} {body}");
 }
+
+#[tokio::test]
+async fn a_task_that_a_querier_does_not_know_goes_to_another() {
+    for (old_queriers, expect) in [(1, 200), (usize::MAX, 503)] {
+        let calls = AtomicUsize::new(0);
+        let world = World::new(Limits::default(), move |task| {
+            if calls.fetch_add(1, Ordering::Relaxed) >= old_queriers {
+                return hourly(task);
+            }
+            let (message, code) = ("a request without a task".to_owned(), "unknown_task".to_owned());
+            Ok(Outcome::Error(pb::TaskError { status: 400, message, code }))
+        });
+        let (status, body) = world.get("/loki/api/v1/query_range?query={app=%22x%22}", &[]).await;
+        assert!(status == expect && body.contains("too old for this request") == (expect == 503), "{status} {body}");
+        assert_eq!(world.scheduler.last_avoided.lock().first().map(String::as_str), Some("q0"));
+    }
+}

@@ -19,8 +19,8 @@ use crate::{error::Failure, snapshot::Survey};
 /// Bytes of distinct lines that are collected before they are passed on. Up to there, their order has no effect.
 const HELD_BYTES_MAX: usize = 32 << 20;
 
-/// Bytes of distinct lines that may follow the examples, for each example that was asked for. The frontend shares its
-/// examples among the tasks, so this bounds its memory too.
+/// Bytes of distinct lines that may follow the examples, for each example that was asked for. The frontend asks each of
+/// many tasks for fewer examples, so that 32 tasks send at most 57 MiB.
 const LISTED_BYTES_PER_EXAMPLE: usize = 3 << 10;
 
 enum Reader {
