@@ -93,7 +93,7 @@ sizes:
     ingester:
       replicas: 6
       volume: {size: 50Gi}
-      resources: {requests: {cpu: 375m, memory: 512Mi}, limits: {memory: 4Gi}}
+      resources: {requests: {cpu: 400m, memory: 512Mi}, limits: {memory: 4Gi}}
     querier:
       autoscaling: {enabled: true, minReplicas: 3, maxReplicas: 18}
       resources: {requests: {cpu: 250m, memory: 2Gi}, limits: {memory: 6Gi}}
@@ -112,10 +112,10 @@ sizes:
     ingester:
       replicas: 15
       volume: {size: 100Gi}
-      resources: {requests: {cpu: 650m, memory: 1Gi}, limits: {memory: 8Gi}}
+      resources: {requests: {cpu: 750m, memory: 1Gi}, limits: {memory: 8Gi}}
     querier:
       autoscaling: {enabled: true, minReplicas: 6, maxReplicas: 60}
-      resources: {requests: {cpu: 500m, memory: 3Gi}, limits: {memory: 12Gi}}
+      resources: {requests: {cpu: 550m, memory: 3Gi}, limits: {memory: 12Gi}}
     queryFrontend: {replicas: 4, resources: {requests: {cpu: 100m}}}
     queryScheduler: {resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}}
     indexGateway: {replicas: 3, resources: {requests: {cpu: 250m, memory: 1Gi}, limits: {memory: 4Gi}}}
@@ -136,10 +136,10 @@ sizes:
     ingester:
       replicas: 24
       volume: {size: 100Gi}
-      resources: {requests: {cpu: 800m, memory: 1Gi}, limits: {memory: 8Gi}}
+      resources: {requests: {cpu: 925m, memory: 1Gi}, limits: {memory: 8Gi}}
     querier:
       autoscaling: {enabled: true, minReplicas: 12, maxReplicas: 60}
-      resources: {requests: {cpu: 500m, memory: 3Gi}, limits: {memory: 12Gi}}
+      resources: {requests: {cpu: 550m, memory: 3Gi}, limits: {memory: 12Gi}}
     queryFrontend: {replicas: 4, resources: {requests: {cpu: 100m}}}
     queryScheduler: {resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}}
     indexGateway: {replicas: 3, resources: {requests: {cpu: 250m, memory: 1Gi}, limits: {memory: 4Gi}}}

@@ -9,12 +9,12 @@ const PRODUCTION: &str = "deploy/helm/skald/values-production-s3.yaml";
 /// The sizes with their GB a day.
 const SIZES: [(&str, f64); 4] = [("small", 100.0), ("medium", 1000.0), ("large", 5000.0), ("xlarge", 10_000.0)];
 
-/// A role, its cores in `skald-bench live` at 100 and at 300 GB a day, and the multiple of them that it requests.
+/// A role, its mean cores in `skald-bench live` at 100 and at 300 GB a day, and the multiple of them that it requests.
 const CORES: [(&str, f64, f64, f64); 4] = [
-    ("distributor", 0.037, 0.089, 3.0),
-    ("ingester", 0.11, 0.19, 4.5),
-    ("compactor", 0.027, 0.094, 2.0),
-    ("querier", 0.047, 0.082, 3.0),
+    ("distributor", 0.037, 0.092, 3.0),
+    ("ingester", 0.091, 0.187, 4.5),
+    ("compactor", 0.027, 0.078, 2.0),
+    ("querier", 0.045, 0.086, 3.0),
 ];
 
 fn objects_of(size: &str) -> Result<&'static [Object]> {
