@@ -28,19 +28,22 @@ struct Dashboard {
 #[tokio::test(flavor = "multi_thread")]
 async fn cached_results_equal_computed_ones() -> Result<()> {
     let mut dashboard = Dashboard::start().await?;
-    for minute in 0..10 {
-        dashboard.push("a", minute * 60 * SECOND).await?;
+    // Cached steps hold only for the ingesters that answered, and a query does not wait for a late third one. With two
+    // ingesters, every push and every query needs both, so the cost of a refresh does not depend on their speed.
+    dashboard.cluster.process("ingester-1")?.kill();
+    for observer in ["distributor-0", "querier-0"] {
+        dashboard.cluster.process(observer)?.wait_for_ring_state("ingester-1", "UNHEALTHY", TIMEOUT).await?;
     }
-    // A push is acknowledged by two replicas, and the third replica's copy invalidates the line's step once more.
-    for name in dashboard.cluster.names(Service::Ingester) {
-        let ingester = dashboard.cluster.process(&name)?;
-        let has_all = async || Ok(ingester.metric("skald_ingester_rows_received_total").await? >= 10.0);
-        skald_testkit::until("every replica has every line", has_all).await?;
-    }
-    skald_testkit::until("unflushed lines are served from the cache", async || Ok(dashboard.lines_read().await? == 0))
-        .await?;
+    dashboard.push_until_cached("a").await?;
     dashboard.push("a", 90 * SECOND).await?;
     assert_eq!(dashboard.lines_read().await?, 1, "a late line costs only its own step");
+
+    dashboard.cluster.process("ingester-1")?.start()?;
+    dashboard.cluster.wait_ready().await?;
+    for observer in ["distributor-0", "querier-0"] {
+        dashboard.cluster.process(observer)?.wait_for_ring_state("ingester-1", "ACTIVE", TIMEOUT).await?;
+    }
+    dashboard.push_until_cached("b").await?;
 
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(Ok(1), |seed| seed.parse())?;
     let mut random = StdRng::seed_from_u64(seed);
@@ -103,6 +106,15 @@ impl Dashboard {
         let line = Line { timestamp: self.start * SECOND + nanos, text: format!("line {}", self.lines) };
         ensure!(self.cluster.client("t")?.push(&[("app", app)], &[line], 20).await?, "the push was not acknowledged");
         Ok(())
+    }
+
+    /// Pushes a line in each of ten minutes, and refreshes the first query until the cache answers all of it.
+    async fn push_until_cached(&mut self, app: &str) -> Result<()> {
+        for minute in 0..10 {
+            self.push(app, minute * 60 * SECOND).await?;
+        }
+        skald_testkit::until("unflushed lines are served from the cache", async || Ok(self.lines_read().await? == 0))
+            .await
     }
 
     async fn post(&mut self, process: &str, path: &str) -> Result<()> {
