@@ -25,25 +25,21 @@ struct Dashboard {
     lines: u64,
 }
 
+/// Cached steps hold only for the ingesters that answered, and a query does not wait for a late third one. With two of
+/// three replicas, every push and every query needs both, so the cost of a refresh does not depend on their speed.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_line_costs_only_its_own_step() -> Result<()> {
+    let mut dashboard = Dashboard::start(2).await?;
+    dashboard.push_until_cached().await?;
+    dashboard.push("a", 90 * SECOND).await?;
+    assert_eq!(dashboard.lines_read().await?, 1);
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn cached_results_equal_computed_ones() -> Result<()> {
-    let mut dashboard = Dashboard::start().await?;
-    // Cached steps hold only for the ingesters that answered, and a query does not wait for a late third one. With two
-    // ingesters, every push and every query needs both, so the cost of a refresh does not depend on their speed.
-    dashboard.cluster.process("ingester-1")?.kill();
-    for observer in ["distributor-0", "querier-0"] {
-        dashboard.cluster.process(observer)?.wait_for_ring_state("ingester-1", "UNHEALTHY", TIMEOUT).await?;
-    }
-    dashboard.push_until_cached("a").await?;
-    dashboard.push("a", 90 * SECOND).await?;
-    assert_eq!(dashboard.lines_read().await?, 1, "a late line costs only its own step");
-
-    dashboard.cluster.process("ingester-1")?.start()?;
-    dashboard.cluster.wait_ready().await?;
-    for observer in ["distributor-0", "querier-0"] {
-        dashboard.cluster.process(observer)?.wait_for_ring_state("ingester-1", "ACTIVE", TIMEOUT).await?;
-    }
-    dashboard.push_until_cached("b").await?;
+    let mut dashboard = Dashboard::start(3).await?;
+    dashboard.push_until_cached().await?;
 
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(Ok(1), |seed| seed.parse())?;
     let mut random = StdRng::seed_from_u64(seed);
@@ -67,12 +63,13 @@ async fn cached_results_equal_computed_ones() -> Result<()> {
 }
 
 impl Dashboard {
-    async fn start() -> Result<Self> {
-        let topology = Topology { distributors: 1, queriers: 1, rulers: 0, redis: false, ..Topology::laptop() }
-            .with("ingester.wal.disk_full_threshold", "1")
-            .with("limits_config.split_queries_by_interval", "5m")
-            .with("compactor.retention_enabled", "true")
-            .with("compactor.delete_request_cancel_period", "0s");
+    async fn start(ingesters: usize) -> Result<Self> {
+        let topology =
+            Topology { ingesters, distributors: 1, queriers: 1, rulers: 0, redis: false, ..Topology::laptop() }
+                .with("ingester.wal.disk_full_threshold", "1")
+                .with("limits_config.split_queries_by_interval", "5m")
+                .with("compactor.retention_enabled", "true")
+                .with("compactor.delete_request_cancel_period", "0s");
         let mut cluster = Cluster::start(topology).await?;
         for ingester in cluster.names(Service::Ingester) {
             for observer in ["distributor-0", "querier-0"] {
@@ -109,9 +106,9 @@ impl Dashboard {
     }
 
     /// Pushes a line in each of ten minutes, and refreshes the first query until the cache answers all of it.
-    async fn push_until_cached(&mut self, app: &str) -> Result<()> {
+    async fn push_until_cached(&mut self) -> Result<()> {
         for minute in 0..10 {
-            self.push(app, minute * 60 * SECOND).await?;
+            self.push("a", minute * 60 * SECOND).await?;
         }
         skald_testkit::until("unflushed lines are served from the cache", async || Ok(self.lines_read().await? == 0))
             .await
