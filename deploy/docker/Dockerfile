@@ -4,12 +4,12 @@
 # A new volume takes its owner from the image, so /var/lib/skald-store exists for a store that containers share,
 # and /loki for Compose files that were written for Loki.
 #
-#   docker build -f deploy/docker/Dockerfile -t skald:1.4.0 .
+#   docker build -f deploy/docker/Dockerfile -t skald:1.5.0 .
 #
 # The build is reproducible: versions are locked, the programs contain no path of the build machine, and
 # timestamps come from SOURCE_DATE_EPOCH. This command builds the same image every time, byte for byte:
 #
-#   docker build -f deploy/docker/Dockerfile -t skald:1.4.0 --provenance=false \
+#   docker build -f deploy/docker/Dockerfile -t skald:1.5.0 --provenance=false \
 #     --build-arg SOURCE_DATE_EPOCH=$(git log -1 --format=%ct) .
 
 # Pin both as name@sha256:… to keep the build reproducible over time.

@@ -1,14 +1,14 @@
 # Skald's microservices on one machine, with a shared volume as object store. Also a log generator, Alloy, Fluent Bit,
 # Prometheus and Grafana (http://localhost:3000, no login). See docs/docker-compose.md.
 #
-#   docker build -f deploy/docker/Dockerfile -t skald:1.4.0 .
+#   docker build -f deploy/docker/Dockerfile -t skald:1.5.0 .
 #   docker compose -f deploy/docker/docker-compose.cluster.yaml up
 #
 # Each kind of store is a project with volumes of its own, because an ingester's volume belongs to one store.
 name: skald-cluster-${STORE:-filesystem}
 
 x-skald: &skald
-  image: skald:1.4.0
+  image: skald:1.5.0
   # The image is built here. One of the same name in a registry is not ours.
   pull_policy: never
   environment:

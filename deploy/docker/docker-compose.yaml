@@ -6,7 +6,7 @@ name: skald
 
 services:
   skald:
-    image: skald:1.4.0
+    image: skald:1.5.0
     build:
       context: ../..
       dockerfile: deploy/docker/Dockerfile
