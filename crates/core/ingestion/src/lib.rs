@@ -41,6 +41,6 @@ pub use replace::{GrowthError, Replacer, RowText, rule_warnings};
 pub use replay::{Replay, ReplayedRow};
 pub use rules::{Action, Rule, Rules};
 pub use selector::Selector;
-pub use serials::{RingPosition, SerialRange, Serials};
+pub use serials::{Distinction, RingPosition, SerialRange, Serials};
 pub use set_level::LevelSetter;
 pub use throttle::{Repeats, Throttle, ThrottleLimit};

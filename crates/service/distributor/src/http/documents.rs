@@ -12,7 +12,7 @@ use skald_http_formats::{
     params::Params,
     push::{Bulk, BulkOptions, DocumentMapping, PushBodyError, decompress},
 };
-use skald_ingestion::{RingPosition, SerialRange, Serials};
+use skald_ingestion::{Distinction, RingPosition, SerialRange, Serials};
 
 use super::receive::{Receiver, text};
 use crate::{
@@ -158,16 +158,23 @@ impl Documents {
         DocumentMapping::of_request(&params, |name| header(name).unwrap_or_default(), &self.label_fields)
     }
 
-    /// Gives serial numbers to the documents that have neither an ID nor a fine timestamp.
+    /// Changes the timestamps of documents without an ID, so that equal events in other requests are not taken for retries.
     fn number(&self, push: &Push, body: &[u8], bulk: &mut Bulk<'_>) -> Option<SerialReservation> {
+        let entries = bulk.items.iter().filter_map(|item| item.entry.as_ref().ok());
+        let mut times = entries.map(|&(stream, entry)| bulk.body.streams[stream].entries[entry].timestamp);
+        let first = times.next()?;
+        let last = times.next_back().unwrap_or(first);
         let mut reservation = None;
         for (position, item) in bulk.items.iter().enumerate().filter(|(_, item)| item.id.is_empty()) {
             let Ok((stream, entry)) = item.entry else { continue };
             let timestamp = &mut bulk.body.streams[stream].entries[entry].timestamp;
-            if Serials::fit_into(*timestamp) {
-                let range = reservation.get_or_insert_with(|| self.reserve(push, body, bulk.items.len())).range?;
-                *timestamp = range.stamp(position, *timestamp);
-            }
+            *timestamp = match Distinction::of(*timestamp, first, last) {
+                Distinction::Time(time) => time,
+                Distinction::Serial => {
+                    let range = reservation.get_or_insert_with(|| self.reserve(push, body, bulk.items.len())).range?;
+                    range.stamp(position, *timestamp)
+                }
+            };
         }
         reservation
     }

@@ -53,7 +53,14 @@ async fn paths_parameters_and_stored_rows() {
 
 #[tokio::test]
 async fn equal_documents_count_unless_they_are_known_to_be_retries() {
-    for (id, time, expect) in [(None, "20", 4), (None, "20.125", 4), (Some("x"), "20", 2), (None, "20.125001", 2)] {
+    for (id, time, expect) in [
+        (None, "20", 4),
+        (None, "20.125", 4),
+        (None, "20.125001", 4),
+        (None, "20.125000001", 2),
+        (Some("x"), "20", 2),
+        (Some("x"), "20.125001", 2),
+    ] {
         let (distributor, stored) = World::default().distributor();
         let item =
             format!("{}\n{}\n", json!({"index": {"_id": id}}), json!({"time": format!("2023-11-14T22:13:{time}Z")}));
@@ -64,6 +71,34 @@ async fn equal_documents_count_unless_they_are_known_to_be_retries() {
         let distinct: HashSet<_> = rows(&stored).into_iter().flatten().collect();
         assert_eq!(distinct.len(), expect, "{id:?} {time}");
         assert!(distinct.iter().all(|(_, nanos, _)| [0, 125].contains(&(nanos / 1_000_000))), "{distinct:?}");
+    }
+}
+
+/// rsyslog gives neighbouring lines the same microsecond, and a request can end between any two of them.
+#[tokio::test]
+async fn equal_documents_within_a_microsecond_count_wherever_a_request_ends() {
+    const MICROS: [i64; 7] = [1, 1, 2, 2, 2, 2, 3];
+    let item = |micro| format!("{{\"index\":{{}}}}\n{{\"time\":\"2023-11-14T22:13:20.00000{micro}Z\"}}\n");
+    for ends in 0..1 << (MICROS.len() - 1) {
+        let (distributor, stored) = World::default().distributor();
+        let mut request = Vec::new();
+        for (position, micro) in MICROS.into_iter().enumerate() {
+            request.push(micro);
+            if ends >> position & 1 == 1 || position + 1 == MICROS.len() {
+                let body: String = request.iter().copied().map(item).collect();
+                // Only a request with several times can be told from its retry after it has succeeded.
+                let attempts = if request[0] == micro { 1 } else { 2 };
+                for _ in 0..attempts {
+                    assert_eq!(push_to(&distributor, "/elasticsearch/i/_bulk", body.clone()).await.0, 200);
+                }
+                request.clear();
+            }
+        }
+        distributor.shutdown().await;
+        let distinct: HashSet<_> = rows(&stored).into_iter().flatten().collect();
+        let mut micros: Vec<_> = distinct.iter().map(|(_, nanos, _)| nanos / 1000).collect();
+        micros.sort_unstable();
+        assert_eq!(micros, MICROS, "{ends:b}: {distinct:?}");
     }
 }
 
